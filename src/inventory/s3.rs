@@ -2,6 +2,7 @@
 
 use super::table::table;
 use super::value::Switch;
+use super::value::service_names::endpoint_authority;
 use super::value::text::{Bucket, Endpoint, Region, SecretName, Text};
 
 table! {
@@ -15,11 +16,24 @@ table! {
         bucket: Bucket;
         /// path prefix in the bucket; defaults to the cluster name
         prefix: Option<Text>;
-        /// region, which some services require
+        /// region, which some services require; by default, an AWS endpoint supplies the region in its name
         region: Region = "us-east-1".into();
         /// access key ID with write permission for the bucket
         access_key: SecretName = "secret://s3-access-key".into();
         /// secret access key
         secret_key: SecretName = "secret://s3-secret-key".into();
+    }
+}
+
+impl S3 {
+    /// Returns the region in the name of an AWS endpoint, such as `s3.eu-central-1.amazonaws.com`.
+    pub(crate) fn aws_region(&self) -> Option<Region> {
+        let host = endpoint_authority(&self.endpoint).split(':').next()?.to_ascii_lowercase();
+        let labels = host.trim_end_matches(".cn").strip_suffix(".amazonaws.com")?.rsplit('.');
+        let is_region = |label: &&str| {
+            let parts: Vec<&str> = label.split('-').collect();
+            matches!(parts[..], [area, _, .., number] if area.len() == 2 && number.parse::<u8>().is_ok())
+        };
+        labels.map(|label| label.trim_start_matches("s3-")).find(is_region).map(Region::from)
     }
 }

@@ -29,6 +29,9 @@ pub(crate) const DERIVED_DEFAULTS: &[(&str, &str)] = &[
 pub(crate) fn resolve(tables: &mut BuiltIn, spans: &Spans) {
     resolve_database(tables, spans);
     resolve_edge(tables);
+    if let (false, Some(region)) = (spans.contains_key("s3.region"), tables.s3.aws_region()) {
+        tables.s3.region = region;
+    }
 }
 
 fn resolve_database(tables: &mut BuiltIn, spans: &Spans) {

@@ -307,3 +307,45 @@ fn a_promotion_queues_the_segments_that_the_archive_lacks() {
     assert_eq!(run_archive_command(data.path(), &pgbackrest, "pg_wal/00000002.history"), Some(0));
     assert_eq!(queued(), [false, true, false]);
 }
+
+#[test]
+fn an_sftp_repository_uses_the_ssh_port_of_its_host() {
+    let conf = |port: u16| {
+        let store = format!(
+            "[[node]]\nname = \"store\"\naddress = \"192.168.15.106\"\nport = {port}\nroles = [\"-etcd\"]"
+        );
+        let tables =
+            format!("[backup]\nrepository = \"sftp\"\nhost = \"store\"\n{store}\n[s3]\nenabled  = false\n");
+        lab_with_backup(&tables).file_text(&format!("node1/{CONF}"))
+    };
+    assert!(conf(2222).contains("\nrepo1-sftp-host-port=2222\n"));
+    assert!(!conf(22).contains("sftp-host-port"));
+}
+
+/// Returns the off-site copy's `rclone.conf` for an inventory with `settings` in `[s3]`.
+fn rclone_conf(settings: &str) -> String {
+    let disabled = "[backup]\nenabled = false\n\n[s3]\nenabled  = false\nendpoint = \"s3.example.org\"";
+    lab_with(disabled, &format!("[backup]\nhost = \"nas\"\noffsite = \"daily\"\n[s3]\n{settings}"))
+        .file_text("nas/file:/etc/pgbackrest/rclone.conf")
+}
+
+#[test]
+fn the_region_defaults_to_that_of_an_aws_endpoint() {
+    for (settings, region) in [
+        ("endpoint = 's3.eu-central-1.amazonaws.com'", "eu-central-1"),
+        ("endpoint = 'https://s3-us-gov-west-1.amazonaws.com:443/'", "us-gov-west-1"),
+        ("endpoint = 's3.dualstack.cn-north-1.amazonaws.com.cn'", "cn-north-1"),
+        ("endpoint = 's3.eu-central-1.amazonaws.com'\nregion = 'eu-west-1'", "eu-west-1"),
+        ("endpoint = 's3.amazonaws.com'", "us-east-1"),
+        ("endpoint = 's3.eu-central-003.backblazeb2.com'", "us-east-1"),
+    ] {
+        let conf = rclone_conf(settings);
+        assert!(conf.contains(&format!("\nregion = {region}\n")), "{settings}: {conf}");
+    }
+}
+
+#[test]
+fn only_uploads_to_r2_skip_the_head_request() {
+    assert!(rclone_conf("endpoint = '0a1b.r2.cloudflarestorage.com'").contains("\nno_head = true\n"));
+    assert!(!rclone_conf("endpoint = 's3.example.org'").contains("no_head"));
+}

@@ -68,3 +68,16 @@ fn the_signing_key_is_the_official_one() {
     let hash = data_encoding::HEXLOWER.encode(&<sha2::Sha256 as sha2::Digest>::digest(key.as_bytes()));
     assert_eq!(hash, "0144068502a1eddd2a0280ede10ef607d1ec592ce819940991203941564e8e76");
 }
+
+#[test]
+fn a_backup_host_without_a_database_gets_the_repository() {
+    let store = "[[node]]\nname = \"store\"\naddress = \"192.168.15.106\"\nroles = [\"-etcd\", \"-postgres\", \"-patroni\", \"-keepalived\"]";
+    let backup = format!("[backup]\nhost = \"store\"\n{store}");
+    let text = pgdg_cluster().inventory.source().text.replace("[backup]\nenabled = false", &backup);
+    let cluster = Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
+    for path in [FILES[0], FILES[2]] {
+        let id = format!("store/file:{path}");
+        let phase = cluster.resources.iter().find(|resource| resource.id == id.as_str()).map(|r| r.phase);
+        assert_eq!(phase, Some(Phase::Prepare), "{id}");
+    }
+}

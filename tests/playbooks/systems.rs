@@ -218,3 +218,37 @@ fn quorum_mode_is_refused_before_patroni_4() {
     assert!(diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_12)).contains(refusal));
     assert!(!diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_13)).contains(refusal));
 }
+
+/// Returns the diagnostics about pgBackRest for a repository on the NAS. Each of the other nodes has
+/// the `installed` version, and the NAS has none yet.
+fn pgbackrest_diagnostics(repository: &str, system: System, installed: Option<&str>) -> String {
+    let cluster = lab_with(
+        "[backup]\nenabled = false",
+        &format!("[backup]\nhost = \"nas\"\nrepository = \"{repository}\""),
+    );
+    let mut facts = host_facts(&cluster, |_| system);
+    for (name, host) in &mut facts {
+        let package = installed.filter(|_| name != "nas").map_or(Fact::Absent, |version| {
+            Fact::Present(PackageFact { version: version.into(), status: "ii".into(), unpacked_at: None })
+        });
+        host.packages.insert("pgbackrest".to_owned(), package);
+    }
+    diagnostics(&cluster, &facts).lines().filter(|line| line.contains("pgBackRest")).collect()
+}
+
+#[test]
+fn different_versions_of_pgbackrest_are_reported_for_a_tls_repository() {
+    let newer = Some("2.59.1-1.pgdg13+1");
+    let warning = pgbackrest_diagnostics("tls", DEBIAN_13, newer);
+    assert!(warning.contains("2.55.1 on nas and 2.59.1 on node1, node2, node3"), "{warning}");
+    assert_eq!(pgbackrest_diagnostics("tls", DEBIAN_13, Some("2.55.1-1+b1")), "");
+    assert_eq!(pgbackrest_diagnostics("sftp", DEBIAN_13, newer), "");
+}
+
+#[test]
+fn an_sftp_repository_is_rejected_on_debian_12() {
+    let error = pgbackrest_diagnostics("sftp", DEBIAN_12, None);
+    assert!(error.contains("HAC-E056") && error.contains("2.45 on node1"), "{error}");
+    assert_eq!(pgbackrest_diagnostics("sftp", UBUNTU_2404, None), "");
+    assert_eq!(pgbackrest_diagnostics("tls", DEBIAN_12, None), "");
+}

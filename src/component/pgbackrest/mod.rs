@@ -14,6 +14,7 @@ pub(crate) mod operations;
 mod ranges;
 mod recovery_plan;
 pub(crate) mod status;
+pub(crate) mod systems;
 mod target;
 mod target_time;
 #[cfg(test)]

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::config::{Packages, SynchronousMode};
+use crate::component::pgbackrest::systems::BackupVersions;
 use crate::facts::{Fact, Facts, HostIdentity};
 use crate::inventory::{Host, Inventory};
 use crate::problem::Problem;
@@ -26,7 +27,12 @@ impl<'a> SystemCompatibility<'a> {
         } else {
             self.missing_packages()
         };
-        packages.into_iter().chain(self.unsupported_quorum_mode()).collect()
+        let sftp = self.backup_versions().unsupported_sftp();
+        packages.into_iter().chain(self.unsupported_quorum_mode()).chain(sftp).collect()
+    }
+
+    fn backup_versions(&self) -> BackupVersions<'a> {
+        BackupVersions::new(self.inventory, self.hosts, self.facts)
     }
 
     /// Rejects quorum mode with Patroni before 4.0, which treats `synchronous_mode: quorum` as off.
@@ -118,6 +124,7 @@ impl<'a> SystemCompatibility<'a> {
         self.missing_patroni_features()
             .into_iter()
             .chain(self.collation_warning())
+            .chain(self.backup_versions().mismatch_warning())
             .chain(self.unknown_systems_warning())
             .collect()
     }

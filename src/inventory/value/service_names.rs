@@ -25,6 +25,11 @@ pub(crate) fn endpoint_authority(text: &str) -> &str {
 
 /// Checks `host` or `host:port`, which may be written as an HTTPS URL without a path.
 pub(crate) fn endpoint(text: &str) -> Result<(), InvalidValue> {
+    if text.starts_with("http://") {
+        let message = format!("is {}, but only HTTPS is supported", quoted(text));
+        return Err(InvalidValue::new("HAC-E030", message)
+            .help("enable TLS on the server, and write its host and port, such as \"s3.example.org:9000\""));
+    }
     let authority = endpoint_authority(text);
     let host = match authority.rsplit_once(':') {
         Some((host, port)) if port.parse::<u16>().is_ok() && !port.starts_with('+') => host,

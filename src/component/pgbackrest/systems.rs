@@ -1,0 +1,94 @@
+//! Checks whether the hosts' versions of pgBackRest can work with the repository and with each other.
+
+use std::collections::BTreeMap;
+
+use crate::facts::{Fact, Facts};
+use crate::inventory::{Host, Inventory};
+use crate::problem::Problem;
+use crate::registry::config::Packages;
+
+/// The version of pgBackRest in each operating system's own archive.
+const PACKAGED_VERSIONS: [(&str, &str); 3] =
+    [("debian12", "2.45"), ("debian13", "2.55.1"), ("ubuntu2404", "2.50")];
+
+/// The first version that supports all SFTP options in `pgbackrest.conf`.
+const SFTP_SINCE: [u32; 2] = [2, 48];
+
+/// The repository type, and the version of pgBackRest that each reachable host runs or will install.
+#[derive(Debug)]
+pub(crate) struct BackupVersions<'a> {
+    inventory: &'a Inventory,
+    repository: String,
+    hosts_by_version: BTreeMap<&'a str, Vec<&'a str>>,
+}
+
+impl<'a> BackupVersions<'a> {
+    pub(crate) fn new(
+        inventory: &'a Inventory,
+        hosts: &'a [Host],
+        facts: &'a BTreeMap<String, Facts>,
+    ) -> Self {
+        let settings = &inventory.context()["backup"];
+        let repository = settings["repository"].as_str().unwrap_or_default().to_owned();
+        let is_server = |host: &Host| repository == "tls" && settings["host"] == host.name.as_str();
+        let mut hosts_by_version: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for host in hosts.iter().filter(|host| host.has("backup") && (host.has("patroni") || is_server(host)))
+        {
+            let version = facts.get(&host.name).and_then(|facts| version(facts, inventory.postgres.packages));
+            if let Some(version) = version {
+                hosts_by_version.entry(version).or_default().push(&host.name);
+            }
+        }
+        Self { inventory, repository, hosts_by_version }
+    }
+
+    /// Rejects an SFTP repository if a distribution's pgBackRest does not support it.
+    ///
+    /// With PGDG packages, the run must proceed, because it adds the source of a newer version.
+    pub(crate) fn unsupported_sftp(&self) -> Option<Problem> {
+        if self.repository != "sftp" || self.inventory.postgres.packages == Packages::Pgdg {
+            return None;
+        }
+        let old =
+            self.describe(|version| version.split('.').map_while(|n| n.parse::<u32>().ok()).lt(SFTP_SINCE));
+        (!old.is_empty()).then(|| {
+            let message = format!("an SFTP repository requires pgBackRest 2.48, but the version is {old}");
+            let help = "set repository = \"tls\" or \"s3\", or packages = \"pgdg\" in [postgres]";
+            self.inventory.problem("HAC-E056", "backup.repository", message).help(help)
+        })
+    }
+
+    /// Warns if the hosts of a TLS repository have different versions, which refuse to talk to each other.
+    ///
+    /// This is not an error, because a cluster must remain manageable while its hosts are being upgraded.
+    pub(crate) fn mismatch_warning(&self) -> Option<String> {
+        (self.repository == "tls" && self.hosts_by_version.len() > 1).then(|| {
+            format!(
+                "backups and WAL archiving fail between different versions of pgBackRest: {}; install one \
+                 version on all of these nodes, with packages = \"pgdg\" if their operating systems differ",
+                self.describe(|_| true)
+            )
+        })
+    }
+
+    /// Lists the selected versions with their hosts, as in `2.45 on node1, node2 and 2.55.1 on nas`.
+    fn describe(&self, is_selected: impl Fn(&str) -> bool) -> String {
+        let selected = self.hosts_by_version.iter().filter(|(version, _)| is_selected(version));
+        let parts: Vec<String> =
+            selected.map(|(version, hosts)| format!("{version} on {}", hosts.join(", "))).collect();
+        parts.join(" and ")
+    }
+}
+
+/// Returns the installed upstream version, or else the version that the distribution will install.
+fn version(facts: &Facts, packages: Packages) -> Option<&str> {
+    match facts.packages.get("pgbackrest")? {
+        Fact::Present(package) if package.is_installed() => package.version.split(['-', '+', '~']).next(),
+        Fact::Unreadable(_) => None,
+        _ if packages == Packages::Pgdg => None,
+        _ => {
+            let system = facts.identity.os_id();
+            PACKAGED_VERSIONS.iter().find(|(name, _)| *name == system).map(|(_, version)| *version)
+        }
+    }
+}
