@@ -61,13 +61,18 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "quorum": votes.quorum(),
         "vote_margin": votes.margin(),
     });
+    add_database_objects(tables, &mut computed);
+    computed
+}
+
+/// Adds the lists of users, databases and other objects of each PostgreSQL instance.
+fn add_database_objects(tables: &Tables, computed: &mut Value) {
     let instances = [("postgres", PostgresInstance::Cluster), ("timescaledb", PostgresInstance::Timescaledb)];
     for (name, instance) in instances {
         for (kind, list) in Contents::of(tables, instance).lists() {
             computed[format!("{name}_{kind}")] = list;
         }
     }
-    computed
 }
 
 /// Returns keepalived's virtual routers, each with the nodes that can hold its VIP.
