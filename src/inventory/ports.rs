@@ -75,23 +75,27 @@ pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, V
 }
 
 fn networks(tables: &Tables, hosts: &[Host], who: AllowedClients) -> Vec<String> {
-    let text = |networks: &[Cidr]| networks.iter().map(Cidr::to_string).collect();
     match who {
         AllowedClients::Role(role) => {
             let peers = hosts.iter().filter(|host| host.has(role));
             peers.map(|host| host.address.to_string()).collect()
         }
-        AllowedClients::Operators => text(&tables.firewall.ssh_from),
-        AllowedClients::Clients => {
-            let rules = tables.postgres.hba.iter().filter(|rule| &*rule.method != "reject");
-            text(
-                &rules
-                    .filter_map(|rule| rule.address)
-                    .chain(tables.postgres.allow.clone())
-                    .collect::<Vec<_>>(),
-            )
+        _ => who.networks(tables).iter().map(Cidr::to_string).collect(),
+    }
+}
+
+impl AllowedClients {
+    /// Returns the networks of these clients. A role has none, because it stands for single nodes.
+    pub(crate) fn networks(self, tables: &Tables) -> Vec<Cidr> {
+        match self {
+            Self::Role(_) => Vec::new(),
+            Self::Operators => tables.firewall.ssh_from.clone(),
+            Self::Clients => {
+                let rules = tables.postgres.hba.iter().filter(|rule| &*rule.method != "reject");
+                rules.filter_map(|rule| rule.address).chain(tables.postgres.allow.clone()).collect()
+            }
+            Self::Lan => tables.near(),
+            Self::Pods => vec![tables.k3s.pod_cidr],
         }
-        AllowedClients::Lan => text(&tables.near()),
-        AllowedClients::Pods => text(&[tables.k3s.pod_cidr]),
     }
 }

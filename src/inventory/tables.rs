@@ -88,6 +88,12 @@ impl Tables {
         self.enabled_components().any(|component| component.needs.contains(&name))
     }
 
+    /// Returns the rule that declares the named port. If rules share a name, the last one counts, as it does
+    /// in the firewall.
+    pub(crate) fn port_rule(&self, name: &str, protocol: &str) -> Option<&'static PortRule> {
+        self.catalog.ports().filter(|rule| rule.name == name && rule.protocol == protocol).last()
+    }
+
     /// Returns the port number that the rule `row` has in this inventory. For etcd, this is the port of a
     /// node's first member.
     pub fn number(&self, row: &PortRule) -> Option<u16> {

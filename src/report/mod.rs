@@ -17,6 +17,7 @@ pub mod debug_log;
 pub mod diff;
 pub mod drill;
 pub mod drift;
+pub mod endpoint;
 pub mod faults;
 pub mod host_loss;
 mod faults_page;

@@ -95,6 +95,8 @@ pub struct StatusSection {
     /// Additional fields for the JSON output.
     pub values: BTreeMap<&'static str, Value>,
     pub findings: HealthFindings,
+    /// The components and VIPs that clients cannot use at all, by their names in the inventory.
+    pub outages: Vec<&'static str>,
 }
 
 impl StatusSection {

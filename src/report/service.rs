@@ -1,12 +1,17 @@
 //! Renders the `status` lines of components that have no quorum of their own, one line per
 //! component.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use crate::facts::Health;
 
 /// The maximum line width, which is that of a standard terminal.
 const MAX_LINE_WIDTH: usize = 80;
+
+/// The label shown instead of a node name for components that run in pods.
+pub const KUBERNETES: &str = "Kubernetes";
 
 /// The status on one host of a service that needs no quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -21,22 +26,27 @@ pub struct ServiceStatus {
 }
 
 impl ServiceStatus {
-    /// Returns one line per component, which names the hosts on which its service is not healthy.
-    pub(super) fn summary_lines(all: &[Self]) -> Vec<String> {
-        let longest = all.iter().map(|service| service.component.len()).max().unwrap_or(0);
-        // Use at least 15 columns, to align with the titles of the other summary lines in `status`.
-        let width = longest.max(15);
+    /// Returns the node that runs the service, or the name of its manifest if it runs in pods.
+    fn instance(&self) -> &str {
+        if self.host == KUBERNETES { &self.unit } else { &self.host }
+    }
+
+    /// Returns one line per component, with a title of `width` columns. The line counts nodes, of which each
+    /// may run several units, and names those on which a unit is not healthy.
+    pub(super) fn summary_lines(all: &[Self], width: usize) -> Vec<String> {
         let mut lines = Vec::new();
         for same in all.chunk_by(|one, next| one.component == next.component) {
+            let total = same.iter().map(Self::instance).collect::<BTreeSet<_>>().len();
+            let mut seen = BTreeSet::new();
             let unhealthy: Vec<String> = same
                 .iter()
-                .filter(|service| service.health != Health::Well)
+                .filter(|service| service.health != Health::Well && seen.insert(service.instance()))
                 .map(|service| format!("{} {}", service.host, service.state))
                 .collect();
             let more =
                 if unhealthy.is_empty() { String::new() } else { format!(": {}", unhealthy.join(", ")) };
-            let healthy = same.len() - unhealthy.len();
-            let line = format!("{:<width$} {healthy} of {} healthy", same[0].component, same.len());
+            let healthy = total - unhealthy.len();
+            let line = format!("{:<width$} {healthy} of {total} healthy", same[0].component);
             // The details can be dropped if they do not fit, because the problem list below repeats
             // them.
             let fits = line.chars().count() + more.chars().count() <= MAX_LINE_WIDTH;

@@ -1,21 +1,38 @@
 //! Renders `status` as text and JSON: the host table, the components' summary lines, pending
 //! restarts and the overall health.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::endpoint::EndpointStatus;
 use super::plan::tagged_json;
 use super::sanitize::sanitize_line;
 use super::section::{LineSeverity, StatusSection};
-pub use super::service::ServiceStatus;
+pub use super::service::{KUBERNETES, ServiceStatus};
 use super::stored_terms::display_status_cell;
 use super::table::format_table;
 use super::text::{indented, push_line};
 use super::ui::OutputStyle;
 use crate::facts::Health;
 use crate::plan::UnreachableKind;
+
+/// The minimum width of the titles of the summary lines.
+const MIN_TITLE_WIDTH: usize = 15;
+
+/// The overall state of the cluster, as its clients experience it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ClusterState {
+    Healthy,
+    /// There are problems, but no outage is known.
+    Degraded,
+    /// Clients cannot use at least one component or VIP.
+    Down,
+    /// No problem is known, but part of the cluster could not be checked.
+    Unknown,
+}
 
 /// The status of one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -47,6 +64,10 @@ pub struct ClusterStatus {
     pub lines: Vec<(&'static str, String, LineSeverity)>,
     /// The services of the components that have no quorum of their own.
     pub services: Vec<ServiceStatus>,
+    /// The results of connecting to the services from other nodes.
+    pub endpoints: Vec<EndpointStatus>,
+    /// The components and VIPs that clients cannot use at all, by their names in the inventory.
+    pub outages: BTreeSet<&'static str>,
     /// The pending restarts and reloads, each as host, unit and action.
     pub debts: Vec<(String, String, String)>,
     /// Other pending actions, one sentence each.
@@ -78,27 +99,74 @@ impl ClusterStatus {
         self.values.extend(section.values);
         self.troubles.extend(section.findings.problems);
         self.unknown.extend(section.findings.unknown);
+        self.outages.extend(section.outages);
+    }
+
+    /// Reports the results in `endpoints`, and marks each host and service with a blocked port as unhealthy.
+    pub fn add_endpoint_findings(&mut self) {
+        for blocked in self.endpoints.iter().filter(|endpoint| endpoint.is_blocked()) {
+            for member in self.members.iter_mut().filter(|member| member.host == blocked.host) {
+                member.health = Health::Broken;
+            }
+            let is_affected = |service: &&mut ServiceStatus| {
+                service.component == blocked.component && service.host == blocked.host
+            };
+            let services = self.services.iter_mut().filter(is_affected);
+            for service in services.filter(|service| service.health == Health::Well) {
+                service.health = Health::Broken;
+                service.state = format!("is not reachable on port {}", blocked.port);
+            }
+        }
+        self.troubles.extend(EndpointStatus::problems(&self.endpoints));
+        if !self.endpoints.is_empty() {
+            let (text, severity) = EndpointStatus::summary(&self.endpoints);
+            self.lines.push(("ports", text, severity));
+        }
+    }
+
+    pub fn state(&self) -> ClusterState {
+        if !self.outages.is_empty() {
+            ClusterState::Down
+        } else if !self.troubles.is_empty() {
+            ClusterState::Degraded
+        } else if self.unknown.is_empty() && self.unreachable.is_empty() {
+            ClusterState::Healthy
+        } else {
+            ClusterState::Unknown
+        }
     }
 
     pub fn json(&self) -> Value {
-        tagged_json("status", self)
+        let mut record = tagged_json("status", self);
+        record["state"] = json!(self.state());
+        record
     }
 
     pub fn text(&self, paint: OutputStyle) -> String {
         let mut text = self.table();
         text.push('\n');
+        let titles = self.lines.iter().map(|(title, ..)| title.len());
+        let components = self.services.iter().map(|service| service.component.len());
+        let width = titles.chain(components).fold(MIN_TITLE_WIDTH, usize::max);
         for (title, content, severity) in &self.lines {
-            push_line(&mut text, &format!("{title:<15} {}", severity.paint(paint, &sanitize_line(content))));
+            push_line(
+                &mut text,
+                &format!("{title:<width$} {}", severity.paint(paint, &sanitize_line(content))),
+            );
         }
-        for line in ServiceStatus::summary_lines(&self.services) {
+        for line in ServiceStatus::summary_lines(&self.services, width) {
             push_line(&mut text, &sanitize_line(&line));
         }
         for (host, unit, action) in &self.debts {
-            let line = format!("action needed   {host}: {unit} has a pending {action}");
+            let line = format!("{:<width$} {host}: {unit} has a pending {action}", "action needed");
             push_line(&mut text, &paint.yellow(&sanitize_line(&line)));
         }
         for sentence in &self.owes {
-            push_line(&mut text, &format!("action needed   {}", sanitize_line(sentence)));
+            push_line(&mut text, &format!("{:<width$} {}", "action needed", sanitize_line(sentence)));
+        }
+        if !self.outages.is_empty() {
+            let names: Vec<&str> = self.outages.iter().copied().collect();
+            push_line(&mut text, &paint.red(&format!("{:<width$} {}", "down", names.join(", "))));
         }
         text + &paint.wrap(&self.health_summary(paint))
     }

@@ -160,17 +160,22 @@ fn check(
         workspace.check_selection(&selection, observed.unreachable.keys())?;
         let plan = workspace.planner().plan(&observed)?;
         let contents = fetch_contents(&plan, &reached).await;
-        Ok::<_, Failure>((observed, plan, contents))
+        let endpoints = if selection.is_everything() && lock::run_in_progress(&observed).is_none() {
+            status::reachability::check(&workspace, &reached.ok, &observed).await
+        } else {
+            Vec::new()
+        };
+        Ok::<_, Failure>((observed, plan, contents, endpoints))
     });
     reporter.finish();
-    let (observed, plan, contents) = read??;
+    let (observed, plan, contents, endpoints) = read??;
     if let Some(run) = lock::run_in_progress(&observed) {
         return Ok(DriftCheckOutcome::Skipped { run, exit: reachability_exit(&observed) });
     }
     workspace.check_secrets_current(&observed)?;
     let mut report = assess_drift(&workspace, &plan, &observed, &contents, &selection);
     if selection.is_everything() {
-        report.unhealthy = status::build_status(&workspace, &observed).troubles;
+        report.unhealthy = status::complete_status(&workspace, &observed, endpoints).troubles;
     }
     report.seconds = start.elapsed().as_secs_f64();
     Ok(DriftCheckOutcome::Report(Box::new(report)))

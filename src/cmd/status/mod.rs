@@ -3,6 +3,8 @@
 //! The command uses only read-only connections (probers), so it cannot change a host.
 
 pub(crate) mod disks;
+mod outages;
+pub(crate) mod reachability;
 pub(crate) mod services;
 
 use std::collections::BTreeMap;
@@ -12,6 +14,7 @@ use crate::cli::Globals;
 use crate::component::postgres::operations::dsn;
 use crate::connection::connect;
 use crate::error::{Exit, Failure};
+use crate::exec::{EventSink, HostResults};
 use crate::expand::{Resource, needs};
 use crate::facts::{Facts, Health, Needs};
 use crate::inventory::Host;
@@ -19,10 +22,12 @@ use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::ObservedState;
 use crate::registry::sections::SECTIONS;
 use crate::report::Reporter;
+use crate::report::endpoint::EndpointStatus;
 use crate::report::section::{HealthFindings, StatusContext};
 use crate::report::status::{ClusterStatus, HostStatus, ServiceStatus};
 use crate::report::ui::Ui;
 use crate::resource::{ActualState, Kind, Unit, parse_pending_action, parse_pending_reason};
+use crate::transport::Prober;
 use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
@@ -39,15 +44,39 @@ pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool) -> Result<Exit, Failure
     let observed = block_on(async {
         let names: Vec<&str> = needs.keys().map(String::as_str).collect();
         let reached = connect::connect_probers(&workspace, &names, &reporter).await?;
-        connect::observe(&workspace, &reached, &needs, &reporter).await
+        observe_status(&workspace, &reached, &needs, &reporter).await
     });
     reporter.finish();
-    let observed = observed??;
-    let status = build_status(&workspace, &observed);
+    let (status, reached) = observed??;
     ui.json(&status.json())?;
-    let (exit, text) = exit_and_text(ui, &status, reachability_exit(&observed));
+    let (exit, text) = exit_and_text(ui, &status, reached);
     ui.print(&text)?;
     Ok(exit)
+}
+
+/// Probes the hosts and tests their ports. Also returns the exit status for unreachable hosts.
+async fn observe_status(
+    workspace: &Workspace,
+    reached: &HostResults<Prober>,
+    needs: &BTreeMap<String, Needs>,
+    sink: &dyn EventSink,
+) -> Result<(ClusterStatus, Exit), Failure> {
+    let observed = connect::observe(workspace, reached, needs, sink).await?;
+    let endpoints = reachability::check(workspace, &reached.ok, &observed).await;
+    Ok((complete_status(workspace, &observed, endpoints), reachability_exit(&observed)))
+}
+
+/// Returns the status from the hosts' own facts and from the connections between the hosts.
+pub(super) fn complete_status(
+    workspace: &Workspace,
+    observed: &ObservedState,
+    endpoints: Vec<EndpointStatus>,
+) -> ClusterStatus {
+    let mut status = ClusterStatus { endpoints, ..build_status(workspace, observed) };
+    let outages = outages::outages(workspace, observed, &status);
+    status.outages.extend(outages);
+    status.add_endpoint_findings();
+    status
 }
 
 /// Returns the exit status and the text to print. With `--quiet`, the text is empty for a healthy
@@ -102,6 +131,7 @@ fn restarts_after_updates(workspace: &Workspace, observed: &ObservedState) -> Ve
     observed.facts.iter().flat_map(of_host).collect()
 }
 
+/// Returns the status according to the facts that each host reports.
 pub(super) fn build_status(workspace: &Workspace, observed: &ObservedState) -> ClusterStatus {
     let (view, unreachable_hosts) = (&observed.view, &observed.unreachable);
     let pending_restarts = observed.facts.iter().flat_map(|(host, facts)| {

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use super::reachability::endpoint;
 use crate::component::k3s::manifest::Manifest;
 use crate::expand::Resource;
 use crate::facts::{Fact, Facts, Health, Needs};
 use crate::plan::ObservedState;
 use crate::registry::sections;
 use crate::report::faults::ServicePlacement;
-use crate::report::status::ServiceStatus;
+use crate::report::status::{KUBERNETES, ServiceStatus};
 use crate::resource::{Kind, ResourceKind as _, Unit, UnitState};
 use crate::workspace::Workspace;
 
@@ -38,9 +39,6 @@ fn manifests(workspace: &Workspace) -> impl Iterator<Item = (&str, &[String], &M
     })
 }
 
-/// The label shown instead of a node name for components that run in pods.
-const KUBERNETES: &str = "Kubernetes";
-
 /// Returns each component with the nodes that run it and the effect of losing one of those nodes.
 pub(crate) fn placements(workspace: &Workspace) -> Vec<ServicePlacement> {
     let pods = manifests(workspace).map(|(component, ..)| (component, KUBERNETES));
@@ -67,8 +65,8 @@ pub(crate) fn placements(workspace: &Workspace) -> Vec<ServicePlacement> {
     placements.into_iter().map(describe_placement).collect()
 }
 
-/// Adds the probes for the services on `host`: unit states, manifests, and the health checks of
-/// `trusted` resources.
+/// Adds the probes for the services on `host`: unit states, listening sockets, manifests, and the health
+/// checks of `trusted` resources.
 pub(crate) fn add_status_needs(
     workspace: &Workspace,
     host: &str,
@@ -84,6 +82,7 @@ pub(crate) fn add_status_needs(
     }
     if let Some(host) = workspace.hosts.iter().find(|known| known.name == host) {
         sections::add_status_needs(&workspace.inventory, host, needs);
+        endpoint::add_needs(&workspace.inventory, host, needs);
     }
 }
 

@@ -38,6 +38,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let (text, tone) = vip.summary();
     section.lines.push(("ingress VIP", text, tone));
     section.findings = vip.condition(None);
+    section.outages.extend(vip.is_down(None).then_some("vip.ingress"));
     let (expiry, problems) = CertificateExpiry::assess(cluster);
     section.findings.extend(problems);
     if let Some(expiry) = &expiry {

@@ -47,6 +47,12 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     section.lines.push(("K3s servers", votes.summary(), tone));
     section.values = [("k3s_votes", json!(votes))].into();
     section.findings = condition(cluster);
+    let has_lost_quorum = votes.margin + votes.unknown.cast_signed() < 0;
+    // Without a member list, the votes of unreachable servers are not counted as unknown.
+    let is_certain = !k3s.members.is_empty() || !cluster.has_unreachable_host("k3s");
+    if has_lost_quorum && is_certain && !section.findings.problems.is_empty() {
+        section.outages.push("k3s");
+    }
     if k3s.is_formed {
         nodes::add_to_section(cluster, &mut section);
         snapshots::add_to_section(cluster, &mut section);

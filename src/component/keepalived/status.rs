@@ -46,6 +46,15 @@ impl VipStatus {
         (format!("{} on {holder_names}{source}", self.address), tone)
     }
 
+    /// Returns whether the VIP leads to no host, or to a host other than `leader`.
+    pub(crate) fn is_down(&self, leader: Option<&str>) -> bool {
+        match leader {
+            _ if self.holders.is_empty() => self.known,
+            Some(leader) => !self.holders.iter().any(|holder| holder == leader),
+            None => false,
+        }
+    }
+
     /// Returns the VIP's problems. `leader` is the host that should hold the VIP, or `None` if any
     /// host may hold it.
     pub(crate) fn condition(&self, leader: Option<&str>) -> HealthFindings {
@@ -81,7 +90,11 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     for router in cluster.routers {
         let vip = VipStatus::new(cluster, router);
         let (text, tone) = vip.summary();
-        section.findings.extend(vip.condition(expected_holder(router, cluster.view)));
+        let leader = expected_holder(router, cluster.view);
+        section.findings.extend(vip.condition(leader));
+        if vip.is_down(leader) {
+            section.outages.push(if router.name == "database" { "vip.database" } else { "vip.kubernetes" });
+        }
         let (title, key) = if router.name == "database" {
             let holds = |host: &str| Value::Bool(vip.holders.iter().any(|holder| holder == host));
             let cells = cluster.hosts.iter().map(|host| (host.name.clone(), vec![holds(&host.name)]));

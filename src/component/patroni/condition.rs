@@ -1,6 +1,7 @@
 //! Finds the Patroni cluster's problems for `status`, and the parts of its state that could not be
 //! determined.
 
+use super::facts::is_primary;
 use super::promotion_hook;
 use super::synchronous::SynchronousSettings;
 use crate::facts::{Health, ObservedHealth};
@@ -43,6 +44,26 @@ pub(super) fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
     }
     cluster.hosts_with_role("patroni").for_each(|host| add_member_condition(&mut problems, host, cluster));
     problems
+}
+
+/// Returns whether PostgreSQL is known not to accept writes.
+pub(super) fn is_down(cluster: &StatusContext<'_>) -> bool {
+    let patroni = &cluster.view.services.patroni;
+    if !patroni.is_formed {
+        return !cluster.has_unreachable_host("patroni");
+    }
+    let mut hosts = cluster.hosts_with_role("patroni").map(|host| host.name.as_str());
+    let runs_primary =
+        |host| patroni.status_of(host).is_some_and(|own| is_primary(own) && own["state"] == "running");
+    if hosts.clone().any(runs_primary) {
+        return SynchronousSettings::from_view(patroni)
+            .is_some_and(|settings| settings.blocks_commits(patroni));
+    }
+    let is_known = |host: &str| patroni.member_health(host).health != Health::Unknown;
+    match patroni.lock_holder() {
+        Some(row) => patroni.member_health(patroni.host_of(&row.name)).health == Health::Broken,
+        None => !patroni.members.is_empty() || hosts.all(is_known),
+    }
 }
 
 fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &StatusContext<'_>) {

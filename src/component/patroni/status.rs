@@ -4,7 +4,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::condition::condition;
+use super::condition::{condition, is_down};
 use super::synchronous::SynchronousSettings;
 use crate::component::patroni::facts::{PatroniRow, PatroniView};
 use crate::facts::Health;
@@ -81,6 +81,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     section.values = [("patroni_leader", json!(leader)), ("pending_restart", json!(pending))].into();
     if cluster.hosts_with_role("patroni").next().is_some() {
         section.findings = condition(cluster);
+        section.outages.extend(is_down(cluster).then_some("postgres"));
     } else {
         section.columns = &[];
     }

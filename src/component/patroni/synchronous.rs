@@ -35,10 +35,13 @@ impl SynchronousSettings {
         format!("{mode}, {strict}, {} {standbys} per commit", self.node_count)
     }
 
+    /// Returns whether commits wait because strict mode has no standby.
+    pub(super) fn blocks_commits(self, patroni: &PatroniView) -> bool {
+        self.is_strict && patroni.lock_holder().is_some() && usable_standbys(patroni) == 0
+    }
+
     /// Describes the consequence of having too few synchronous standbys, if that is the case.
     pub(super) fn shortage(self, patroni: &PatroniView) -> Option<String> {
-        let is_usable =
-            |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health != Health::Broken;
         let standbys = || patroni.members.iter().filter(|row| is_synchronous_standby(row));
         if patroni.lock_holder().is_none() {
             // Without a primary no standby streams, so only the roles that Patroni lists are
@@ -46,7 +49,7 @@ impl SynchronousSettings {
             let text = "no standby is synchronous, so only the last primary is known to have all commits: bring that node back online";
             return (!patroni.members.is_empty() && standbys().next().is_none()).then(|| text.to_owned());
         }
-        let available = standbys().filter(is_usable).count() as u64;
+        let available = usable_standbys(patroni) as u64;
         Some(match available {
             0 if self.is_strict => "no standby is synchronous: strict mode blocks commits until a standby streams, and automatic failover is not possible".to_owned(),
             0 => "no standby is synchronous: commits exist only on the primary, and automatic failover is not possible".to_owned(),
@@ -57,6 +60,13 @@ impl SynchronousSettings {
             _ => return None,
         })
     }
+}
+
+/// Returns the number of synchronous standbys that are not known to be unhealthy.
+fn usable_standbys(patroni: &PatroniView) -> usize {
+    let is_usable =
+        |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health != Health::Broken;
+    patroni.members.iter().filter(|row| is_synchronous_standby(row)).filter(is_usable).count()
 }
 
 /// Returns whether Patroni lists the member as a synchronous standby, in priority or quorum mode.

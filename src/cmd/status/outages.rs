@@ -1,0 +1,63 @@
+//! Finds the components that no client can use, from their ports and units. Components with a quorum or a
+//! VIP also report outages in their own sections.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddrV4;
+
+use super::reachability::endpoint::{binding, remote_ports};
+use crate::facts::Health;
+use crate::inventory::{AllowedClients, Host, Port, PortRule};
+use crate::plan::ObservedState;
+use crate::report::endpoint::EndpointStatus;
+use crate::report::status::ClusterStatus;
+use crate::workspace::Workspace;
+
+/// Returns the components with a client port that is unavailable on every node, or at the one address that
+/// clients use.
+pub(super) fn outages(
+    workspace: &Workspace,
+    observed: &ObservedState,
+    status: &ClusterStatus,
+) -> BTreeSet<&'static str> {
+    let mut is_down = BTreeMap::new();
+    for host in &workspace.hosts {
+        let ports = remote_ports(&workspace.inventory, host).into_iter();
+        for (port, _) in
+            ports.filter(|(_, rule)| workspace.inventory.declares(rule.on) && serves_clients(rule))
+        {
+            *is_down.entry((port.on, port.name)).or_insert(true) &=
+                is_unavailable(host, &port, observed, status);
+        }
+    }
+    let primaries = observed.view.services.patroni.primary_hosts();
+    let is_only_address = |endpoint: &&EndpointStatus| {
+        endpoint.vip.is_some() || (endpoint.name == "postgres" && primaries.contains(&endpoint.host.as_str()))
+    };
+    let blocked = status.endpoints.iter().filter(|endpoint| endpoint.is_blocked()).filter(is_only_address);
+    let everywhere = is_down.into_iter().filter_map(|((component, _), is_down)| is_down.then_some(component));
+    everywhere.chain(blocked.map(|endpoint| endpoint.component)).collect()
+}
+
+/// Returns whether applications use a port, as opposed to cluster members or Prometheus.
+fn serves_clients(rule: &PortRule) -> bool {
+    rule.metrics.is_none() && rule.from.iter().any(|who| !matches!(who, AllowedClients::Role(_)))
+}
+
+/// Returns whether `port` is known to be unavailable on `host`.
+fn is_unavailable(host: &Host, port: &Port, observed: &ObservedState, status: &ClusterStatus) -> bool {
+    let Some(facts) = observed.facts.get(&host.name) else {
+        // A node that refuses SSH may still serve clients, unless its peers report a failure too.
+        return status
+            .members
+            .iter()
+            .any(|member| member.host == host.name && member.health == Health::Broken);
+    };
+    let is_blocked = |endpoint: &EndpointStatus| {
+        endpoint.is_blocked() && endpoint.host == host.name && endpoint.name == port.name
+    };
+    let units = status.services.iter().filter(|unit| unit.component == port.on && unit.host == host.name);
+    let failed = units.clone().filter(|unit| unit.health == Health::Broken).count();
+    // A component may have units that clients do not need, such as an exporter.
+    let is_listening = binding(facts, SocketAddrV4::new(host.address, port.number)).is_some();
+    status.endpoints.iter().any(is_blocked) || (failed > 0 && (failed == units.count() || !is_listening))
+}
