@@ -7,13 +7,14 @@ use crate::report::faults::{LossOutcome, QuorumLosses};
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 7] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 8] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
     k3s::status::section,
     keepalived::status::section,
     ingress::status::section,
+    sentinel::status::section,
     pgbackrest::status::section,
 ];
 
@@ -24,6 +25,7 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     patroni::promotion_hook::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);
     postgres::status::add_needs(inventory, host, needs);
+    sentinel::status::add_needs(inventory, host, needs);
 }
 
 /// The failure analyses of the components that depend on a quorum.

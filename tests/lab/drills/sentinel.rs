@@ -70,6 +70,8 @@ fn check_failover(stage: &mut Stage) -> Result<String> {
     replace_deleted_dumps(stage)?;
 
     let victim = client.primary_host()?;
+    let status = stage.hacluster(&["status"])?;
+    ensure!(status.stdout.contains(&format!("Redis primary   {victim}\n")), "{}", status.describe());
     stage.lab.control(&["kill", victim])?;
     let gap = client.write_for(seconds(12))?;
     ensure!(gap < MAX_DOWNTIME, "no write for {:.1} s", gap.as_secs_f64());
