@@ -205,6 +205,13 @@ pub enum Command {
         /// Does not connect to any node.
         #[arg(long)]
         dsn: bool,
+        /// Repeat the report at this interval until interrupted [default: 2s].
+        ///
+        /// A number without a unit means seconds. With --json, prints one object per report.
+        #[arg(long, value_name = "INTERVAL", num_args = 0..=1, default_missing_value = "2s")]
+        #[arg(conflicts_with = "dsn")]
+        #[arg(value_parser = |text: &str| crate::duration::SECONDS.parse_flag(text, 1..=3600))]
+        watch: Option<u32>,
     },
     #[command(subcommand)]
     Lock(LockCommand),

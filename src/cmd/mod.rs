@@ -114,7 +114,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Apply(args) => apply::run(ui, globals, args),
         Command::Destroy(args) => destroy::run(ui, globals, args),
         Command::DriftCheck(args) => drift::run(ui, globals, args),
-        Command::Status { dsn } => status::run(ui, globals, *dsn),
+        Command::Status { dsn, watch } => status::run(ui, globals, *dsn, *watch),
         Command::Lock(command) => lock::run(ui, globals, command),
         Command::Hosts(command) => hosts::run(ui, globals, command),
         Command::Node(NodeCommand::Add(args)) => node::add(ui, globals, args),

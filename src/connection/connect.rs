@@ -6,6 +6,9 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
 
 use super::keys;
 use super::keys::SshKeyFiles;
@@ -19,7 +22,7 @@ use crate::inventory::{Host, HostKeys, JumpHost};
 use crate::plan::ObservedState;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
-use crate::transport::{Connection, Dialer, Keyring, Prober, SshTarget, expand_home};
+use crate::transport::{Connection, Dialer, Keyring, ProbeScript, Prober, SshTarget, expand_home};
 use crate::workspace::Workspace;
 
 /// Open connections, by host name.
@@ -34,6 +37,9 @@ const GLOBAL_KNOWN_HOSTS: &str = "/etc/ssh/ssh_known_hosts";
 /// The maximum number of connections that a plan keeps open between probes. Each uses about 0.15
 /// MB.
 const MAX_OPEN_CONNECTIONS: usize = 32;
+
+/// The time in which an open connection must run an empty probe to be reused.
+const REUSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The user's home directory and SSH agent socket.
 #[derive(Debug)]
@@ -103,7 +109,7 @@ pub(crate) async fn resolve_targets(
 }
 
 /// Loads the private keys, prompting for a passphrase if necessary.
-async fn load_keyring(workspace: &Workspace) -> Result<Arc<Keyring>, Failure> {
+pub(crate) async fn load_keyring(workspace: &Workspace) -> Result<Arc<Keyring>, Failure> {
     let (home, ssh) = (UserEnvironment::from_env(), &workspace.inventory.ssh);
     let default_paths = || DEFAULT_KEYS.iter().map(|name| home.home_dir.join(".ssh").join(name)).collect();
     let paths = ssh.key.as_ref().map_or_else(default_paths, |key| vec![resolve_path(workspace, &home, key)]);
@@ -152,6 +158,24 @@ pub(crate) async fn connect_probers_lazily(
         (ssh_targets(workspace, names, &load_keyring(workspace).await?), Dialer::default());
     let prober = |target: SshTarget| (target.name.clone(), Prober::on_demand(target, &dialer));
     Ok(HostResults { ok: targets.into_iter().map(prober).collect(), failed: BTreeMap::new() })
+}
+
+/// Keeps the connections in `reached` that still respond, and connects to the other named hosts again.
+pub(crate) async fn reconnect_probers(
+    workspace: &Workspace,
+    names: &[&str],
+    keyring: &Arc<Keyring>,
+    reached: &mut HostResults<Prober>,
+) {
+    let empty = ProbeScript::read_only(":");
+    let responses = join_all(reached.ok.values().map(|prober| prober.probe(&empty, REUSE_TIMEOUT))).await;
+    let open = std::mem::take(&mut reached.ok).into_iter().zip(responses);
+    reached.ok = open.filter_map(|(prober, response)| response.is_ok().then_some(prober)).collect();
+    let missing: Vec<&str> = names.iter().copied().filter(|name| !reached.ok.contains_key(*name)).collect();
+    let mut connected = probers_for(&connect(&ssh_targets(workspace, &missing, keyring), &()).await);
+    source_location::annotate_unreachable(workspace, &mut connected.failed);
+    reached.ok.extend(connected.ok);
+    reached.failed = connected.failed;
 }
 
 /// Returns a read-only prober for each open connection.

@@ -109,6 +109,14 @@ impl Ui {
         out.flush()
     }
 
+    /// Clears the screen if standard output is a terminal, except in JSON mode.
+    pub fn clear_screen(&self) -> io::Result<()> {
+        if self.options.json || !io::stdout().is_terminal() {
+            return Ok(());
+        }
+        Term::stdout().clear_screen()
+    }
+
     /// Writes one line of JSON, in JSON mode only. The first call writes a version line before it.
     pub fn json(&self, value: &Value) -> io::Result<()> {
         if !self.options.json {

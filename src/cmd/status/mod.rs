@@ -6,6 +6,7 @@ pub(crate) mod disks;
 mod outages;
 pub(crate) mod reachability;
 pub(crate) mod services;
+mod watch;
 
 use std::collections::BTreeMap;
 
@@ -33,11 +34,14 @@ use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
 use disks::nearly_full_warnings;
 
-pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool) -> Result<Exit, Failure> {
+pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool, watch: Option<u32>) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
     if dsn {
         dsn::print_urls(ui, &workspace)?;
         return Ok(Exit::Clean);
+    }
+    if let Some(seconds) = watch {
+        return block_on(watch::run(ui, &workspace, seconds))?;
     }
     let needs = group_needs(&workspace);
     let reporter = Reporter::for_read_only(ui);
