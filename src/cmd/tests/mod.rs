@@ -18,6 +18,7 @@ mod selection;
 mod status;
 mod status_ingress;
 mod status_k3s;
+mod status_reachability;
 mod status_synchronous;
 mod status_unknown;
 

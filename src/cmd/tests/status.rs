@@ -21,7 +21,7 @@ pub(super) type FactsByHost = BTreeMap<String, Facts>;
 /// The unreachable hosts, each with its cause.
 pub(super) type UnreachableHosts = BTreeMap<String, plan::Unreachable>;
 
-const INVENTORY: &str = r#"[cluster]
+pub(super) const INVENTORY: &str = r#"[cluster]
 name = "cold"
 
 [network]

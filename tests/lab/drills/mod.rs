@@ -70,6 +70,7 @@ mod prune;
 mod file_rollback;
 mod quorum_lost;
 mod jump_host;
+mod reachability;
 mod readonly;
 mod rebuilt;
 mod recovery;
@@ -135,6 +136,7 @@ const FIRST_LANE: &[&[Drill]] = &[
     clock_skew::DRILLS,
     rebuilt::DRILLS,
     ports::DRILLS,
+    reachability::DRILLS,
     interrupted::DRILLS,
     jump_host::DRILLS,
     apt_lock::DRILLS,
