@@ -9,7 +9,7 @@ pub(crate) type MemberSummary = (String, Health, String);
 /// because a narrow terminal truncates the line.
 pub(crate) fn summarize_members(members: &[MemberSummary]) -> String {
     let unhealthy: Vec<&MemberSummary> =
-        members.iter().filter(|(_, health, _)| *health != Health::Well).collect();
+        members.iter().filter(|(_, health, _)| *health != Health::Healthy).collect();
     let names: Vec<&str> = unhealthy.iter().map(|(name, ..)| name.as_str()).collect();
     let state = |(_, health, state): &&MemberSummary| match health {
         Health::Unknown => "unknown".to_owned(),
@@ -32,10 +32,10 @@ mod tests {
     #[test]
     fn names_are_listed_before_states() {
         let member = |name: &str, health, state: &str| (name.to_owned(), health, state.to_owned());
-        let mut members = vec![member("a", Health::Well, "running"), member("b", Health::Well, "")];
+        let mut members = vec![member("a", Health::Healthy, "running"), member("b", Health::Healthy, "")];
         assert_eq!(summarize_members(&members), "2 of 2");
-        members.push(member("c", Health::Broken, "starting"));
-        members.push(member("d", Health::Broken, ""));
+        members.push(member("c", Health::Unhealthy, "starting"));
+        members.push(member("d", Health::Unhealthy, ""));
         members.push(member("e", Health::Unknown, "running"));
         assert_eq!(summarize_members(&members), "c, d, e (starting, unhealthy, unknown): 2 of 5");
     }

@@ -8,8 +8,10 @@ use crate::quorum::margin;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Health {
-    Well,
-    Broken,
+    #[serde(rename = "well")]
+    Healthy,
+    #[serde(rename = "broken")]
+    Unhealthy,
     #[default]
     Unknown,
 }
@@ -20,9 +22,9 @@ impl Health {
     #[must_use]
     pub fn worse(self, other: Self) -> Self {
         match (self, other) {
-            (Self::Broken, _) | (_, Self::Broken) => Self::Broken,
+            (Self::Unhealthy, _) | (_, Self::Unhealthy) => Self::Unhealthy,
             (Self::Unknown, _) | (_, Self::Unknown) => Self::Unknown,
-            _ => Self::Well,
+            _ => Self::Healthy,
         }
     }
 }
@@ -37,7 +39,7 @@ pub struct ObservedHealth<'a> {
 
 impl<'a> ObservedHealth<'a> {
     pub(crate) fn new(own: Option<bool>, peer_report: Option<(&'a String, bool)>) -> Self {
-        let health = |is_healthy| if is_healthy { Health::Well } else { Health::Broken };
+        let health = |is_healthy| if is_healthy { Health::Healthy } else { Health::Unhealthy };
         match (own, peer_report) {
             (Some(is_healthy), _) => Self { health: health(is_healthy), reported_by: None },
             (None, Some((peer, is_healthy))) => Self { health: health(is_healthy), reported_by: Some(peer) },

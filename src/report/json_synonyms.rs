@@ -191,7 +191,7 @@ mod tests {
     fn status_has_booleans_and_objects_beside_the_original_fields() {
         let member = |health| HostStatus { health, ..HostStatus::default() };
         let status = ClusterStatus {
-            members: [Health::Well, Health::Broken, Health::Unknown].map(member).into(),
+            members: [Health::Healthy, Health::Unhealthy, Health::Unknown].map(member).into(),
             debts: vec![("n1".into(), "patroni.service".into(), "restart".into())],
             absence: [("n2".into(), UnreachableKind::Silent)].into(),
             ..ClusterStatus::default()

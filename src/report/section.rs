@@ -43,8 +43,8 @@ pub struct HealthFindings {
 impl HealthFindings {
     pub fn add(&mut self, health: Health, sentence: String) {
         match health {
-            Health::Well => {}
-            Health::Broken => self.problems.push(sentence),
+            Health::Healthy => {}
+            Health::Unhealthy => self.problems.push(sentence),
             Health::Unknown => self.unknown.push(sentence),
         }
     }

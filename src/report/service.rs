@@ -40,7 +40,7 @@ impl ServiceStatus {
             let mut seen = BTreeSet::new();
             let unhealthy: Vec<String> = same
                 .iter()
-                .filter(|service| service.health != Health::Well && seen.insert(service.instance()))
+                .filter(|service| service.health != Health::Healthy && seen.insert(service.instance()))
                 .map(|service| format!("{} {}", service.host, service.state))
                 .collect();
             let more =

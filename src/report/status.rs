@@ -106,14 +106,14 @@ impl ClusterStatus {
     pub fn add_endpoint_findings(&mut self) {
         for blocked in self.endpoints.iter().filter(|endpoint| endpoint.is_blocked()) {
             for member in self.members.iter_mut().filter(|member| member.host == blocked.host) {
-                member.health = Health::Broken;
+                member.health = Health::Unhealthy;
             }
             let is_affected = |service: &&mut ServiceStatus| {
                 service.component == blocked.component && service.host == blocked.host
             };
             let services = self.services.iter_mut().filter(is_affected);
-            for service in services.filter(|service| service.health == Health::Well) {
-                service.health = Health::Broken;
+            for service in services.filter(|service| service.health == Health::Healthy) {
+                service.health = Health::Unhealthy;
                 service.state = format!("is not reachable on port {}", blocked.port);
             }
         }

@@ -146,7 +146,7 @@ pub(super) fn build_status(workspace: &Workspace, observed: &ObservedState) -> C
     let member = |host: &Host| HostStatus {
         host: host.name.clone(),
         answers: observed.facts.contains_key(&host.name),
-        health: Health::Well,
+        health: Health::Healthy,
         ..HostStatus::default()
     };
     let mut status = ClusterStatus {

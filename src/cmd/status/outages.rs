@@ -50,13 +50,13 @@ fn is_unavailable(host: &Host, port: &Port, observed: &ObservedState, status: &C
         return status
             .members
             .iter()
-            .any(|member| member.host == host.name && member.health == Health::Broken);
+            .any(|member| member.host == host.name && member.health == Health::Unhealthy);
     };
     let is_blocked = |endpoint: &EndpointStatus| {
         endpoint.is_blocked() && endpoint.host == host.name && endpoint.name == port.name
     };
     let units = status.services.iter().filter(|unit| unit.component == port.on && unit.host == host.name);
-    let failed = units.clone().filter(|unit| unit.health == Health::Broken).count();
+    let failed = units.clone().filter(|unit| unit.health == Health::Unhealthy).count();
     // A component may have units that clients do not need, such as an exporter.
     let is_listening = binding(facts, SocketAddrV4::new(host.address, port.number)).is_some();
     status.endpoints.iter().any(is_blocked) || (failed > 0 && (failed == units.count() || !is_listening))

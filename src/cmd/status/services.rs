@@ -111,13 +111,13 @@ fn state(unit: &Unit, facts: &Facts) -> (Health, String) {
     let check = unit.healthy.as_ref().map(|check| facts.checks.get(check));
     let (health, state) = match (facts.units.get(&unit.full_name()), check) {
         (Some(Fact::Present(fact)), _) if fact.active != "active" => {
-            return (Health::Broken, format!("is {}", fact.active));
+            return (Health::Unhealthy, format!("is {}", fact.active));
         }
-        (Some(Fact::Present(_)), None | Some(Some(Fact::Present(0)))) => (Health::Well, "runs"),
+        (Some(Fact::Present(_)), None | Some(Some(Fact::Present(0)))) => (Health::Healthy, "runs"),
         (Some(Fact::Present(_)), Some(Some(Fact::Present(_) | Fact::Absent))) => {
-            (Health::Broken, "is running but fails its health check")
+            (Health::Unhealthy, "is running but fails its health check")
         }
-        (Some(Fact::Absent), _) => (Health::Broken, "is not installed"),
+        (Some(Fact::Absent), _) => (Health::Unhealthy, "is not installed"),
         _ => return unknown(),
     };
     (health, state.to_owned())

@@ -51,7 +51,7 @@ fn cluster_status(
             ..EtcdFact::default()
         };
         let mut kubernetes = KubernetesFact {
-            nodes: Some(["n1", "n2", "n3", "n4"].map(|node| (node.to_owned(), Health::Well)).into()),
+            nodes: Some(["n1", "n2", "n3", "n4"].map(|node| (node.to_owned(), Health::Healthy)).into()),
             announcers: Some(vec!["n2".to_owned()]),
             certificate: None,
             snapshots: None,
@@ -117,10 +117,10 @@ fn nodes_that_are_not_ready_are_named() {
     let status = cluster_status("self-signed", &[], |kubernetes, facts| {
         certificate_expiring_in(60)(kubernetes, facts);
         let nodes = kubernetes.nodes.as_mut().unwrap();
-        nodes.insert("n2".into(), Health::Broken);
+        nodes.insert("n2".into(), Health::Unhealthy);
         nodes.insert("n3".into(), Health::Unknown);
         nodes.remove("n4");
-        nodes.insert("n9".into(), Health::Broken);
+        nodes.insert("n9".into(), Health::Unhealthy);
     });
     insta::assert_snapshot!(status.text(OutputStyle::default()), @"
     NODE  K3S

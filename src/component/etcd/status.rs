@@ -35,10 +35,10 @@ impl EtcdVotes {
             return Self { total: planned, formed: etcd.is_formed, margin: -1, ..Self::default() };
         }
         let tally = etcd.tally(&etcd.members);
-        let VoteTally { total, healthy: well, unknown } = tally;
+        let VoteTally { total, healthy, unknown } = tally;
         let is_stalled = |row: &&EtcdRow| !row.is_learner && etcd.stalled(&row.name).is_some();
         let stalled = etcd.members.iter().filter(is_stalled).count();
-        Self { alive: well + stalled, total, unknown, formed: true, margin: tally.margin(), stalled }
+        Self { alive: healthy + stalled, total, unknown, formed: true, margin: tally.margin(), stalled }
     }
 
     pub(crate) fn summary(&self) -> String {
@@ -113,7 +113,7 @@ fn cell(host: &Host, etcd: &EtcdView) -> Value {
 pub(crate) fn member_state(etcd: &EtcdView, name: &str) -> &'static str {
     let row = etcd.members.iter().find(|row| row.name == name);
     match (etcd.member_health(name).health, row) {
-        (Health::Broken, _) => match etcd.stalled(name) {
+        (Health::Unhealthy, _) => match etcd.stalled(name) {
             Some(true) => "unhealthy",
             Some(false) => "no quorum",
             None => "DOWN",
@@ -139,7 +139,7 @@ pub(crate) fn cluster_condition(
         let (health, message) = if cluster.has_unreachable_host(group.name) {
             (Health::Unknown, format!("cannot determine whether {title} is bootstrapped"))
         } else {
-            (Health::Broken, format!("{title} is not bootstrapped"))
+            (Health::Unhealthy, format!("{title} is not bootstrapped"))
         };
         condition.add(health, message);
         return condition;
@@ -173,7 +173,7 @@ fn add_member_condition(condition: &mut HealthFindings, etcd: &EtcdView, name: &
     let known = etcd.member_health(name);
     if !etcd.members.is_empty() && !etcd.members.iter().any(|row| row.name == name) {
         condition.problems.push(format!("etcd member {name} has not joined"));
-    } else if known.health == Health::Broken {
+    } else if known.health == Health::Unhealthy {
         condition.problems.push(match known.reported_by {
             Some(observer) => {
                 format!("etcd member {name} is unhealthy or unreachable (reported by {observer})")

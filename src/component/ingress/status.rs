@@ -58,7 +58,7 @@ fn locate_vip(cluster: &StatusContext<'_>, address: String) -> VipStatus {
     let (kubernetes, unreachable_hosts) = (&cluster.view.services.kubernetes, &cluster.view.unreachable);
     let is_ready = |node: &String| {
         let health = kubernetes.nodes.as_ref().and_then(|nodes| nodes.get(node));
-        health == Some(&Health::Well) && !unreachable_hosts.contains(node)
+        health == Some(&Health::Healthy) && !unreachable_hosts.contains(node)
     };
     let announcers = kubernetes.announcers.iter().flatten().cloned();
     let (holders, unconfirmed): (Vec<String>, Vec<String>) = announcers.partition(is_ready);

@@ -96,10 +96,10 @@ impl Manifest {
     pub fn health(&self, host: &Facts) -> (Health, String) {
         match self.observed_state(host) {
             None => (Health::Unknown, "could not be checked".to_owned()),
-            Some(state) if state.digest.is_empty() => (Health::Broken, "is not installed".to_owned()),
-            Some(state) if state.unready.is_empty() => (Health::Well, "runs".to_owned()),
+            Some(state) if state.digest.is_empty() => (Health::Unhealthy, "is not installed".to_owned()),
+            Some(state) if state.unready.is_empty() => (Health::Healthy, "runs".to_owned()),
             Some(state) => {
-                (Health::Broken, format!("has pods that are not ready: {}", state.unready.join(", ")))
+                (Health::Unhealthy, format!("has pods that are not ready: {}", state.unready.join(", ")))
             }
         }
     }

@@ -37,7 +37,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
             let health = nodes::health(cluster, host);
             (ObservedHealth { health, reported_by: None }, nodes::agent_state(health))
         } else {
-            (ObservedHealth { health: Health::Well, reported_by: None }, "")
+            (ObservedHealth { health: Health::Healthy, reported_by: None }, "")
         };
         section.add_member(&host.name, &known);
         section.cells.insert(host.name.clone(), vec![Value::from(cell)]);
@@ -73,10 +73,10 @@ fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
         let (name, health) = (&host.name, k3s.member_health(&host.name).health);
         match health {
             _ if !k3s.members.is_empty() && !k3s.members.iter().any(|row| row.name == *name) => {
-                (Health::Broken, format!("K3s on {name} has not joined"))
+                (Health::Unhealthy, format!("K3s on {name} has not joined"))
             }
             // Skip this server, because `status` already reports its Kubernetes node as not ready.
-            Health::Unknown if nodes::is_not_ready(cluster, host) => (Health::Well, String::new()),
+            Health::Unknown if nodes::is_not_ready(cluster, host) => (Health::Healthy, String::new()),
             Health::Unknown => (health, format!("the health of K3s on {name} is unknown")),
             _ => (health, format!("K3s on {name} is not ready")),
         }

@@ -82,7 +82,7 @@ fn expected_holder<'v>(router: &VirtualRouter, view: &'v View) -> Option<&'v str
     let patroni = &view.services.patroni;
     let host =
         patroni.lock_holder().filter(|_| router.name == "database").map(|row| patroni.host_of(&row.name))?;
-    (patroni.member_health(host).health == Health::Well).then_some(host)
+    (patroni.member_health(host).health == Health::Healthy).then_some(host)
 }
 
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {

@@ -20,7 +20,7 @@ pub(super) fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
         let (health, message) = if cluster.has_unreachable_host("patroni") {
             (Health::Unknown, "cannot determine whether PostgreSQL is bootstrapped")
         } else {
-            (Health::Broken, "PostgreSQL is not bootstrapped")
+            (Health::Unhealthy, "PostgreSQL is not bootstrapped")
         };
         problems.add(health, message.to_owned());
         return problems;
@@ -61,7 +61,7 @@ pub(super) fn is_down(cluster: &StatusContext<'_>) -> bool {
     }
     let is_known = |host: &str| patroni.member_health(host).health != Health::Unknown;
     match patroni.lock_holder() {
-        Some(row) => patroni.member_health(patroni.host_of(&row.name)).health == Health::Broken,
+        Some(row) => patroni.member_health(patroni.host_of(&row.name)).health == Health::Unhealthy,
         None => !patroni.members.is_empty() || hosts.all(is_known),
     }
 }
@@ -82,21 +82,21 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
     };
     let source = source_suffix(&known);
     match (known.health, patroni.status_of(name)) {
-        (Health::Well, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
+        (Health::Healthy, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
             problems.problems.push(format!("{name} is not on the primary's timeline{source}"));
         }
-        (Health::Broken, Some(status)) if status["state"] == "running" && held_lock.is_none() => {
+        (Health::Unhealthy, Some(status)) if status["state"] == "running" && held_lock.is_none() => {
             problems.problems.push(format!("PostgreSQL on {name} is running but not streaming{source}"));
         }
-        (Health::Broken, Some(status)) if status["state"] == "running" => {
+        (Health::Unhealthy, Some(status)) if status["state"] == "running" => {
             let problem = format!("{name} holds the leader lock but is not running as primary{source}");
             problems.problems.push(problem);
         }
-        (Health::Broken, Some(status)) => {
+        (Health::Unhealthy, Some(status)) => {
             let state = status["state"].as_str().unwrap_or("unknown");
             problems.problems.push(format!("PostgreSQL on {name} is in state {state:?}{source}"));
         }
-        (Health::Broken, None) => {
+        (Health::Unhealthy, None) => {
             let observer = known.reported_by.map(|by| format!(" to {by}")).unwrap_or_default();
             let leader = held_lock.map(|_| format!(": it was the leader {}", patroni.describe_lock_age()));
             let stopped = (row.state == "stopped").then(|| ": it was stopped".to_owned());

@@ -262,7 +262,7 @@ impl Group for PatroniGroup {
         let leader = patroni.leader_host();
         let all = || patroni.members.iter().map(|row| patroni.host_of(&row.name));
         let is_streaming =
-            |host: &&str| patroni.member_health(host).health == Health::Well && Some(*host) != leader;
+            |host: &&str| patroni.member_health(host).health == Health::Healthy && Some(*host) != leader;
         let before = all().filter(is_streaming).count();
         let after = all().filter(is_streaming).filter(|host| !hosts.contains(*host)).count();
         let departing_leader = leader.filter(|leader| hosts.contains(*leader));

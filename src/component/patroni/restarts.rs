@@ -197,7 +197,7 @@ fn describe_sequence(
     lines.extend(steps.iter().filter_map(|current| describe_downtime(current, address.as_deref())));
     let patroni = &view.services.patroni;
     let is_healthy =
-        |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health == Health::Well;
+        |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health == Health::Healthy;
     let streaming = patroni.members.iter().filter(is_healthy).count().saturating_sub(1);
     if view.services.patroni.members.len() > 1 {
         lines.push(format!(

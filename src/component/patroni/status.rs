@@ -28,7 +28,7 @@ impl LeaderStatus {
     fn new(row: &PatroniRow, patroni: &PatroniView) -> Self {
         let host = patroni.host_of(&row.name);
         let known = patroni.member_health(host);
-        let is_unresponsive = known.health == Health::Broken && patroni.status_of(host).is_none();
+        let is_unresponsive = known.health == Health::Unhealthy && patroni.status_of(host).is_none();
         let ago = is_unresponsive.then(|| patroni.describe_lock_age());
         let lock_age_seconds = patroni.lock_age().filter(|_| is_unresponsive);
         Self {
@@ -45,8 +45,10 @@ impl LeaderStatus {
             (Some(ago), _) => {
                 format!("{} {ago}: not responding, but its leader lock has not expired yet", self.name)
             }
-            (None, Some(by)) if self.health == Health::Well => format!("{} (reported by {by})", self.name),
-            _ if self.health == Health::Broken => format!("{}, which is not running as primary", self.name),
+            (None, Some(by)) if self.health == Health::Healthy => format!("{} (reported by {by})", self.name),
+            _ if self.health == Health::Unhealthy => {
+                format!("{}, which is not running as primary", self.name)
+            }
             _ if self.health == Health::Unknown => format!("{} (according to etcd only)", self.name),
             _ => self.name.clone(),
         }
@@ -110,7 +112,7 @@ fn cells(host: &str, patroni: &PatroniView) -> [String; 4] {
 /// Returns true if the member on `host` could not be probed, so its entry in etcd may be outdated.
 fn is_stale(host: &str, patroni: &PatroniView) -> bool {
     let health = patroni.member_health(host).health;
-    health == Health::Unknown || (health == Health::Broken && patroni.status_of(host).is_none())
+    health == Health::Unknown || (health == Health::Unhealthy && patroni.status_of(host).is_none())
 }
 
 /// Returns a member's timeline and lag as JSON numbers. A value is null if the `status` table shows
@@ -128,13 +130,13 @@ fn role_and_state(host: &str, row: &PatroniRow, patroni: &PatroniView) -> (Strin
     let (role, state) = (row.role.clone(), row.state.clone());
     match (known.health, patroni.status_of(host)) {
         (Health::Unknown, _) => (role, "not known".to_owned()),
-        (Health::Broken, None) => {
+        (Health::Unhealthy, None) => {
             let holds_lock = patroni.lock_holder().is_some_and(|lock| lock.name == row.name);
             let role = if holds_lock { format!("{role} {}", patroni.describe_lock_age()) } else { role };
             (role, if state == "stopped" { state } else { "no answer".to_owned() })
         }
         // The member's own status is more recent than its entry in etcd.
-        (health, Some(status)) if known.reported_by.is_some() || health == Health::Broken => {
+        (health, Some(status)) if known.reported_by.is_some() || health == Health::Unhealthy => {
             let field = |key: &str| status[key].as_str().map(str::to_owned);
             (role, field("replication_state").or_else(|| field("state")).unwrap_or(state))
         }

@@ -65,7 +65,7 @@ impl SynchronousSettings {
 /// Returns the number of synchronous standbys that are not known to be unhealthy.
 fn usable_standbys(patroni: &PatroniView) -> usize {
     let is_usable =
-        |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health != Health::Broken;
+        |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health != Health::Unhealthy;
     patroni.members.iter().filter(|row| is_synchronous_standby(row)).filter(is_usable).count()
 }
 

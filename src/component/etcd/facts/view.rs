@@ -179,9 +179,9 @@ impl EtcdView {
         for row in members.into_iter().filter(|row| !row.is_learner) {
             tally.total += 1;
             match self.member_health(&row.name).health {
-                Health::Well => tally.healthy += 1,
+                Health::Healthy => tally.healthy += 1,
                 Health::Unknown => tally.unknown += 1,
-                Health::Broken => {}
+                Health::Unhealthy => {}
             }
         }
         tally

@@ -125,9 +125,9 @@ fn select_columns<'t, const N: usize>(table: &'t Value, columns: [&str; N]) -> O
 fn node_health(status: &str, age: &str) -> Health {
     let is_new = age.strip_suffix('s').is_some_and(|seconds| seconds.parse::<u32>().is_ok());
     match status.split(',').next() {
-        Some("Ready") => Health::Well,
+        Some("Ready") => Health::Healthy,
         _ if is_new => Health::Unknown,
-        _ => Health::Broken,
+        _ => Health::Unhealthy,
     }
 }
 

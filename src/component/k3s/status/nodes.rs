@@ -19,20 +19,20 @@ fn health_by_node(cluster: &StatusContext<'_>) -> Option<BTreeMap<String, Health
 /// Returns whether Kubernetes reports the host's node as not ready.
 pub(super) fn is_not_ready(cluster: &StatusContext<'_>, host: &Host) -> bool {
     cluster.view.services.kubernetes.nodes.as_ref().and_then(|nodes| nodes.get(&host.name))
-        == Some(&Health::Broken)
+        == Some(&Health::Unhealthy)
 }
 
 /// Returns the health of the host's node. A node that Kubernetes does not list is unhealthy.
 pub(super) fn health(cluster: &StatusContext<'_>, host: &Host) -> Health {
     health_by_node(cluster)
-        .map_or(Health::Unknown, |nodes| nodes.get(&host.name).copied().unwrap_or(Health::Broken))
+        .map_or(Health::Unknown, |nodes| nodes.get(&host.name).copied().unwrap_or(Health::Unhealthy))
 }
 
 /// Returns the text in the `status` table for a host that runs only an agent.
 pub(super) fn agent_state(health: Health) -> &'static str {
     match health {
-        Health::Well => "agent",
-        Health::Broken => "agent, DOWN",
+        Health::Healthy => "agent",
+        Health::Unhealthy => "agent, DOWN",
         Health::Unknown => "not known",
     }
 }
@@ -41,8 +41,9 @@ pub(super) fn agent_state(health: Health) -> &'static str {
 /// down are already reported and are skipped.
 pub(super) fn add_to_section(cluster: &StatusContext<'_>, section: &mut StatusSection) {
     let k3s = &cluster.view.services.k3s;
-    let servers =
-        cluster.hosts_with_role("k3s").filter(|host| k3s.member_health(&host.name).health != Health::Broken);
+    let servers = cluster
+        .hosts_with_role("k3s")
+        .filter(|host| k3s.member_health(&host.name).health != Health::Unhealthy);
     let agents = cluster.hosts_with_role("k3s_agent");
     let Some(nodes) = health_by_node(cluster) else {
         let unknown = agents.map(|host| format!("the readiness of Kubernetes node {} is unknown", host.name));
@@ -50,7 +51,7 @@ pub(super) fn add_to_section(cluster: &StatusContext<'_>, section: &mut StatusSe
         return;
     };
     let count = |wanted: Health| nodes.values().filter(|health| **health == wanted).count();
-    let (ready, unknown) = (count(Health::Well), count(Health::Unknown));
+    let (ready, unknown) = (count(Health::Healthy), count(Health::Unknown));
     let tone = if ready < nodes.len() { LineSeverity::Warning } else { LineSeverity::Normal };
     let suffix = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
     section.lines.push(("K3s nodes", format!("{ready} of {} ready{suffix}", nodes.len()), tone));
