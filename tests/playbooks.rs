@@ -6,6 +6,7 @@
 //! servers.
 
 mod backup;
+mod certificate_names;
 mod databases;
 mod declarations;
 mod dns;

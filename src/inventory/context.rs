@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::dns_records::dns_records;
 use super::host::{Host, hosts};
 use super::ports::{ports, reach};
 use super::quorum::Votes;
@@ -44,6 +45,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "k3s_addresses": servers().map(|host| host.address).collect::<Vec<_>>(),
         "ingress_nodes": ingress_nodes(tables, hosts),
         "image_digests": image_digests(tables),
+        "dns_records": dns_records(tables),
         "with": roles.collect::<Map<_, _>>(),
         "virtual_routers": virtual_routers(tables, hosts),
         "reach": reach(tables, hosts),

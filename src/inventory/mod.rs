@@ -25,6 +25,7 @@ mod condition;
 mod context;
 mod declaration;
 pub(crate) mod drift;
+mod dns_records;
 mod document;
 mod edit;
 mod example;

@@ -15,7 +15,7 @@ use crate::inventory::value::Switch;
 use crate::inventory::value::address::Cidr;
 use crate::inventory::value::choice::{Scalar, choice};
 use crate::inventory::value::major::Major;
-use crate::inventory::value::text::HostPath;
+use crate::inventory::value::text::{DnsName, HostPath};
 use objects::{PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSlot, PostgresUser};
 
 choice! {
@@ -75,6 +75,8 @@ table! {
         timescaledb: bool = false;
         /// networks that may connect; defaults to the LAN and the pod network
         allow: Vec<Cidr>;
+        /// additional names and addresses (SANs) for the certificates of PostgreSQL and PgBouncer
+        tls_san: Vec<DnsName>;
         /// whether a watchdog resets the node if Patroni hangs
         watchdog: Watchdog = Watchdog::Automatic;
         /// data directory; /var/lib/postgresql/VERSION/CLUSTER by default
