@@ -14,6 +14,7 @@ mod leader;
 mod init;
 mod lock;
 mod node;
+mod output;
 mod parse;
 mod plan;
 mod remote;
@@ -38,6 +39,7 @@ pub use k3s_snapshot::{K3sRestoreArgs, K3sSnapshotCommand};
 pub use leader::{MaintenanceCommand, ReinitArgs, RestartArgs, SwitchoverArgs};
 pub use lock::LockCommand;
 pub use node::{AddArgs, DrainArgs, NodeCommand, RemoveArgs};
+pub use output::OutputArgs;
 pub use parse::is_json_requested;
 pub use plan::{ApplyArgs, DriftCheckArgs, DriftCommand, PlanArgs, TimerArgs};
 pub use remote::{ExecArgs, SshArgs};
@@ -202,7 +204,7 @@ pub enum Command {
     Status {
         /// Print connection strings for the declared databases instead.
         ///
-        /// Does not connect to any node.
+        /// Does not connect to any node. The `output` command covers all services and users.
         #[arg(long)]
         dsn: bool,
         /// Repeat the report at this interval until interrupted [default: 2s].
@@ -236,6 +238,7 @@ pub enum Command {
     K3sSnapshot(K3sSnapshotCommand),
     Exec(ExecArgs),
     Ssh(SshArgs),
+    Output(OutputArgs),
     Kubeconfig(KubeconfigArgs),
     Bundle(BundleArgs),
     Graph(GraphArgs),

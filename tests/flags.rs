@@ -10,7 +10,8 @@ use super::cli::{CliOutput, TestProject, VALID_INVENTORY, decode_output};
 
 /// The commands that succeed without a host, with their arguments. All other invocations get an
 /// empty inventory, so they fail before they connect.
-const OFFLINE: [(&str, &[&str]); 7] = [
+const OFFLINE: [(&str, &[&str]); 8] = [
+    ("output", &["postgres.port"]),
     ("fmt", &[]),
     ("validate", &[]),
     ("graph", &[]),

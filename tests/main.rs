@@ -14,6 +14,7 @@ mod flags;
 mod graph;
 mod inventory;
 mod notify;
+mod output;
 mod overrides;
 mod playbooks;
 mod prepare;

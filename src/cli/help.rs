@@ -12,7 +12,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Operate PostgreSQL", &["switchover", "restart", "reinit", "maintenance", "backup", "restore", "drill"]),
     ("Operate Kubernetes", &["k3s-snapshot"]),
     ("Manage nodes", &["node", "hosts", "ssh", "exec"]),
-    ("Manage credentials", &["secrets", "kubeconfig"]),
+    ("Manage credentials", &["output", "secrets", "kubeconfig"]),
     ("Reference", &["explain", "graph", "render", "schema", "completions"]),
 ];
 

@@ -26,6 +26,7 @@ mod kubeconfig;
 mod leader;
 mod lock;
 mod node;
+mod output;
 mod plan;
 mod html_file;
 mod render;
@@ -134,6 +135,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Exec(args) => exec::run(ui, globals, args),
         Command::Ssh(args) => ssh::run(ui, globals, args),
         Command::Upgrade(args) => upgrade::run(ui, globals, args),
+        Command::Output(args) => output::run(ui, globals, args),
         Command::Kubeconfig(args) => kubeconfig::run(ui, globals, args),
         Command::Bundle(args) => bundle::run(ui, globals, args),
         Command::Graph(args) => graph::run(ui, globals, args),

@@ -12,13 +12,14 @@ use crate::report::text::pluralize;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{deprecations, overrides, preview, tolerance_warning};
+use crate::workspace::{deprecations, outputs, overrides, preview, tolerance_warning};
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let (workspace, mut problems) = Workspace::examine(globals, SecretsAccess::Skip)?;
     problems.extend(local_files::ssh_file_problems(&workspace));
     problems.extend(workspace.undefined_secret_problems());
     problems.extend(preview::template_problems(&workspace));
+    problems.extend(outputs::output_problems(&workspace));
     problems.extend(overrides::missing_files(&workspace));
     problems.extend(workspace.warnings());
     problems.retain(|problem| !workspace.inventory.acknowledges(problem));

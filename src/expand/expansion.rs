@@ -59,12 +59,10 @@ impl<'a> Expansion<'a> {
     }
 
     pub(super) fn expand_playbook(&mut self, playbook: &Playbook, host: &Json) -> Result<(), Problems> {
-        let has_role = host["roles"].as_array().is_some_and(|roles| roles.iter().any(|r| r == &playbook.on));
-        let Some(name) = host["name"].as_str().filter(|_| has_role) else { return Ok(()) };
-        let context = Shared::from(context! { host => Value::from(Serde(host)), ..self.context.clone() });
-        if !self.is_enabled(playbook.when.as_ref(), &playbook.source, &context)? {
+        let Some((name, context)) = host["name"].as_str().zip(self.host_context(playbook, host)?) else {
             return Ok(());
-        }
+        };
+        let context = Shared::from(context);
         let all = self.each_items(playbook.each.as_ref(), &playbook.source, &context)?;
         let hosts = &Shared::from(vec![name.to_owned()]);
         for step in playbook.steps() {
@@ -84,7 +82,16 @@ impl<'a> Expansion<'a> {
         Ok(())
     }
 
-    fn is_enabled(
+    /// Returns the template variables of `playbook` on `host`, or `None` if the playbook does not run there.
+    pub(super) fn host_context(&self, playbook: &Playbook, host: &Json) -> Result<Option<Value>, Problems> {
+        if !host["roles"].as_array().is_some_and(|roles| roles.iter().any(|r| r == &playbook.on)) {
+            return Ok(None);
+        }
+        let context = context! { host => Value::from(Serde(host)), ..self.context.clone() };
+        Ok(self.is_enabled(playbook.when.as_ref(), &playbook.source, &context)?.then_some(context))
+    }
+
+    pub(super) fn is_enabled(
         &self,
         when: Option<&(String, std::ops::Range<usize>)>,
         source: &Arc<Source>,
@@ -95,7 +102,7 @@ impl<'a> Expansion<'a> {
         Ok(value.is_true())
     }
 
-    fn each_items(
+    pub(super) fn each_items(
         &self,
         each: Option<&(String, std::ops::Range<usize>)>,
         source: &Arc<Source>,
@@ -246,7 +253,7 @@ fn check_paths(step: &Step, kind: &Kind) -> Result<(), Problems> {
     Err(Problem::error(source, "HAC-E034", location, message).help(help).into())
 }
 
-fn with_item(item: &Json, context: &Value) -> Value {
+pub(super) fn with_item(item: &Json, context: &Value) -> Value {
     context! { it => Value::from(Serde(item)), ..context.clone() }
 }
 

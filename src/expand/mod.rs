@@ -2,7 +2,8 @@
 //!
 //! [`expand`] evaluates every playbook for every node that has its role. It evaluates `when` and `each`,
 //! renders the strings of each step, and returns one [`Resource`] for each managed object. `expansion`
-//! contains the iteration and the conflict checks, and `fill` renders the strings.
+//! contains the iteration and the conflict checks, and `fill` renders the strings. `outputs` expands the
+//! `[[output]]` tables in the same way.
 //!
 //! Expansion reads only the inventory. Resource ids, paths and the probes that [`needs`] derives from them
 //! therefore never depend on facts. Content that requires facts or secrets, such as a template, is rendered
@@ -10,6 +11,9 @@
 
 mod expansion;
 mod fill;
+mod outputs;
+
+pub use outputs::{Output, expand_outputs};
 
 use std::collections::{BTreeMap, BTreeSet};
 

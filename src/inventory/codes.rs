@@ -252,6 +252,7 @@ const CODES: &[(&str, &str)] = &[
         "HAC-E155",
         "A value or secret contains characters that the format of its destination file cannot represent.",
     ),
+    ("HAC-E168", "An output has an invalid name, or the same name as another output."),
 ];
 
 /// Returns the explanation of `code`.

@@ -12,11 +12,13 @@
 
 mod check;
 mod model;
+mod output;
 mod patch;
 mod read;
 mod step_aliases;
 
 pub use model::{Diagnosis, Once, PackageList, Phase, Playbook, Step, StepKind};
+pub use output::OutputDeclaration;
 
 use std::path::Path;
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use arcstr::ArcStr;
 use serde::Deserialize;
 
+use super::output::OutputDeclaration;
 use crate::alias::{Aliases, Scope};
 use crate::group::GroupId;
 use crate::release::{RELEASES, SystemSet};
@@ -45,6 +46,7 @@ pub struct Playbook {
 pub(super) struct Body {
     pub(super) steps: Vec<Step>,
     pub(super) diagnoses: Vec<Diagnosis>,
+    pub(super) outputs: Vec<OutputDeclaration>,
     pub(super) aliases: Aliases,
 }
 
@@ -65,6 +67,10 @@ impl Playbook {
 
     pub fn diagnoses(&self) -> &[Diagnosis] {
         &self.body.diagnoses
+    }
+
+    pub fn outputs(&self) -> &[OutputDeclaration] {
+        &self.body.outputs
     }
 }
 

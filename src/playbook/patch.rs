@@ -1,4 +1,4 @@
-//! Patches: files that add, replace or disable single steps of another playbook.
+//! Patches: files that add, replace or disable single steps of another playbook, or add outputs to it.
 
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
@@ -10,6 +10,7 @@ use toml::de::DeTable;
 
 use super::check::check_steps;
 use super::model::{Body, Playbook, ReadBody, Step};
+use super::output::RawOutput;
 use super::read::{RawStep, read_step};
 use crate::alias::{Aliases, Scope, upgrade_playbook};
 use crate::inventory::deserialization_problem;
@@ -27,6 +28,8 @@ struct Document {
     step: Vec<Spanned<RawStep>>,
     #[serde(default)]
     replace: Vec<Spanned<RawStep>>,
+    #[serde(default)]
+    output: Vec<RawOutput>,
 }
 
 #[derive(Deserialize)]
@@ -44,7 +47,7 @@ pub(super) fn is_patch(source: &Source) -> bool {
 
 /// Applies the patch in `source` to the playbook that it names.
 pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<(), Problems> {
-    let mut document = document(source, &["step", "replace"])?;
+    let mut document = document(source, &["step", "replace", "output"])?;
     Problems::check(upgrade_playbook(document.get_mut(), source, Aliases::built_in()).errors)?;
     let document = Document::deserialize(document.into_deserializer())
         .map_err(|error| deserialization_problem(source, &error))?;
@@ -68,8 +71,14 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
     let Editor { steps, problems, .. } = editor;
     Problems::check(problems)?;
     Problems::check(check_steps(&steps))?;
-    let body =
-        Body { steps, diagnoses: playbook.diagnoses().to_vec(), aliases: playbook.body.aliases.clone() };
+    let added = document.output.into_iter().map(|raw| raw.declared_in(source));
+    let outputs = playbook.outputs().iter().cloned().chain(added).collect();
+    let body = Body {
+        steps,
+        outputs,
+        diagnoses: playbook.diagnoses().to_vec(),
+        aliases: playbook.body.aliases.clone(),
+    };
     playbook.body = Arc::new(LazyLock::new(Box::new(|| body) as ReadBody));
     playbook.patches.push(Arc::clone(source));
     Ok(())

@@ -1,4 +1,4 @@
-//! Parsing of a playbook's header, steps and diagnoses. Every error has a source location.
+//! Parsing of a playbook's header, steps, diagnoses and outputs. Every error has a source location.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -11,6 +11,7 @@ use toml::Spanned;
 
 use super::check::check_steps;
 use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
+use super::output::RawOutput;
 use super::step_aliases;
 use crate::group::GroupId;
 use crate::inventory::deserialization_problem;
@@ -34,6 +35,8 @@ struct Document {
     step: Vec<Spanned<RawStep>>,
     #[serde(default)]
     diagnosis: Vec<Spanned<Diagnosis>>,
+    #[serde(default)]
+    output: Vec<RawOutput>,
     // The following tables are ignored here, because `inventory::declaration` reads them.
     #[serde(default, rename = "settings")]
     _settings: IgnoredAny,
@@ -144,7 +147,8 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
     }
     // The list includes the deprecated table names `cause` and `refuse`, because names are translated only
     // after the syntax check.
-    let mut document = document(source, &["step", "diagnosis", "port", "validation", "cause", "refuse"])?;
+    let mut document =
+        document(source, &["step", "diagnosis", "output", "port", "validation", "cause", "refuse"])?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
     let document = Document::deserialize(document.into_deserializer())
         .map_err(|error| deserialization_problem(source, &error))?;
@@ -164,7 +168,8 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
     }));
     Problems::check(problems)?;
     let diagnoses = document.diagnosis.into_iter().map(Spanned::into_inner).collect();
-    Ok((document.playbook, Body { steps, diagnoses, aliases }))
+    let outputs = document.output.into_iter().map(|raw| raw.declared_in(source)).collect();
+    Ok((document.playbook, Body { steps, diagnoses, outputs, aliases }))
 }
 
 fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Playbook {

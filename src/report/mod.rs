@@ -34,6 +34,7 @@ pub mod lock;
 pub(crate) mod text;
 pub mod diagram;
 mod plain;
+pub(crate) mod outputs;
 pub mod passphrase;
 pub mod plan;
 mod plan_entry;

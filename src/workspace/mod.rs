@@ -12,6 +12,7 @@ pub(crate) mod flatten;
 pub(crate) mod limits;
 pub(crate) mod missing_secrets;
 pub(crate) mod operator_key;
+pub(crate) mod outputs;
 pub(crate) mod overrides;
 pub(crate) mod preview;
 pub(crate) mod recovery_key;

@@ -1,13 +1,18 @@
-//! `secrets get`: prints one secret. No other command prints a secret value.
+//! `secrets get`: prints one secret. Only this command and `output` print secret values.
 
 use serde_json::json;
 
 use super::LoadedSecrets;
 use crate::error::{Failure, Reason};
 use crate::report::ui::Ui;
+use crate::secrets::CA_SECRET_NAME;
 
 pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets, name: &str) -> Result<(), Failure> {
     let Some(value) = loaded.secrets.get(name) else {
+        if name == CA_SECRET_NAME {
+            let failure = Failure::new(Reason::Usage, "the private key of the CA cannot be printed");
+            return Err(failure.hint("print the CA certificate with `hacluster output ca_certificate`"));
+        }
         if loaded.known_names().iter().any(|known| known == name) {
             let failure = Failure::new(Reason::Secrets, format!("{name} has no value yet"));
             return Err(failure.hint("the next `hacluster plan` generates the value"));

@@ -64,6 +64,7 @@ mod pitr;
 mod ports;
 mod mount_point;
 mod offsite;
+mod outputs;
 mod power;
 mod promotion_hook;
 mod prune;
@@ -147,6 +148,7 @@ const FIRST_LANE: &[&[Drill]] = &[
     components::DRILLS,
     clients::DRILLS,
     disruption_budget::DRILLS,
+    outputs::DRILLS,
     sentinel::DRILLS,
     sentinel::start_guard::DRILLS,
     synchronous::DRILLS,

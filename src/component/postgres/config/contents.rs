@@ -1,6 +1,8 @@
 //! The users, databases, extensions, grants and `pg_hba` rules of one `PostgreSQL` instance, as lists for
 //! playbooks to iterate over. They include the objects that the instance's component adds.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use super::objects::{PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresUser};
@@ -9,6 +11,8 @@ use crate::inventory::tables::Tables;
 
 /// The superuser that exists in every instance.
 const SUPERUSER: &str = "postgres";
+/// The database that exists in every instance.
+const MAINTENANCE_DATABASE: &str = "postgres";
 
 pub(crate) struct Contents {
     instance: PostgresInstance,
@@ -33,16 +37,52 @@ impl Contents {
         }
     }
 
-    /// Returns the named lists of users, databases, extensions, grants and `pg_hba` rules that
-    /// playbook steps iterate over.
-    pub(crate) fn lists(&self) -> [(&'static str, Value); 5] {
+    /// Returns the named lists of users, databases, extensions, grants, `pg_hba` rules and logins
+    /// that playbooks iterate over.
+    pub(crate) fn lists(&self) -> [(&'static str, Value); 6] {
         [
             ("users", self.users.iter().map(user).collect()),
             ("databases", self.databases.iter().map(database).collect()),
             ("extensions", self.databases.iter().flat_map(|database| self.extensions(database)).collect()),
             ("grants", self.grants.iter().map(|grant| self.grant(grant)).collect()),
             ("hba", self.hba.iter().map(|rule| Value::from(rule.line())).collect()),
+            ("logins", self.logins().into()),
         ]
+    }
+
+    /// Returns each user that can log in, once for each of its databases. The superuser is included for
+    /// the databases that it owns, except in the `TimescaleDB` instance, where it has no password.
+    fn logins(&self) -> Vec<Value> {
+        let login = |user: &str, database: &str, password: &str| json!({ "user": user, "database": database, "password": password });
+        let mut logins = Vec::new();
+        for user in self.users.iter().filter(|user| user.login) {
+            let password = user.password.as_ref().map_or("", |secret| secret.name());
+            logins
+                .extend(self.databases_of(user).iter().map(|database| login(&user.name, database, password)));
+        }
+        if self.instance == PostgresInstance::Cluster {
+            let owned = self.databases.iter().filter(|database| *database.owner == *SUPERUSER);
+            logins.extend(owned.map(|database| login(SUPERUSER, &database.name, "postgres.superuser")));
+        }
+        logins
+    }
+
+    /// Returns the databases that `user` owns or has a grant in, directly or through a role. A user
+    /// without any gets the maintenance database, which every user can connect to.
+    fn databases_of<'a>(&'a self, user: &'a PostgresUser) -> BTreeSet<&'a str> {
+        let (mut roles, mut pending) = (BTreeSet::from([&*user.name]), vec![user]);
+        while let Some(member) = pending.pop() {
+            for group in &member.member_of {
+                if roles.insert(&**group) {
+                    pending.extend(self.users.iter().find(|other| other.name == *group));
+                }
+            }
+        }
+        let owned = self.databases.iter().map(|database| (&*database.owner, &*database.name));
+        let granted = self.grants.iter().map(|grant| (&*grant.user, &*grant.database));
+        let usable = owned.chain(granted).filter(|(role, _)| roles.contains(role));
+        let databases: BTreeSet<&str> = usable.map(|(_, database)| database).collect();
+        if databases.is_empty() { BTreeSet::from([MAINTENANCE_DATABASE]) } else { databases }
     }
 
     /// Returns the extensions of `database`. In the `TimescaleDB` instance they always include `timescaledb`.

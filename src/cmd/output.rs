@@ -1,0 +1,117 @@
+//! `output`: prints the values that the playbooks declare, such as endpoints and connection URLs.
+
+use std::sync::Arc;
+
+use crate::cli::{Globals, OutputArgs};
+use crate::error::{Exit, Failure, Reason};
+use crate::expand::Output;
+use crate::inventory::nearest;
+use crate::report::outputs::{self, OutputRow, Shown};
+use crate::report::ui::Ui;
+use crate::wildcard;
+use crate::workspace::outputs::{OutputRenderer, sorted_outputs};
+use crate::workspace::secrets_access::{SecretsAccess, load_secrets};
+use crate::workspace::{Workspace, tolerant_load};
+
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &OutputArgs) -> Result<Exit, Failure> {
+    if args.dotenv && ui.is_json() {
+        return Err(Failure::new(Reason::Usage, "--dotenv cannot be combined with --json"));
+    }
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
+    let all = sorted_outputs(&workspace)?;
+    let selected = select(&all, &args.names)?;
+    // Decrypting may prompt for a passphrase, so the secrets are loaded only if a value needs them.
+    let mut rows = render_rows(&OutputRenderer::new(&workspace, None), &selected, args)?;
+    if rows.iter().any(|row| row.missing_secret().is_some()) {
+        rows = render_rows(&renderer_with_secrets(ui, &workspace, args)?, &selected, args)?;
+    }
+    if needs_every_value(args) {
+        check_complete(&rows)?;
+    }
+    for row in &rows {
+        ui.json(&row.json())?;
+    }
+    ui.print(&format_rows(&rows, args)?)?;
+    Ok(Exit::Clean)
+}
+
+/// Returns the outputs that match any of `patterns`, or all outputs if there are no patterns.
+fn select<'a, 'p>(all: &'a [Output<'p>], patterns: &[String]) -> Result<Vec<&'a Output<'p>>, Failure> {
+    let is_unknown = |pattern: &&String| !all.iter().any(|output| wildcard::matches(pattern, &output.name));
+    if let Some(unknown) = patterns.iter().find(is_unknown) {
+        let hint = match nearest(unknown, all.iter().map(|output| output.name.as_str())) {
+            Some(near) => format!("did you mean {near}?"),
+            None => "list all outputs with `hacluster output`".to_owned(),
+        };
+        return Err(Failure::new(Reason::Usage, format!("no output matches {unknown}")).hint(hint));
+    }
+    let is_selected = |output: &&Output<'p>| {
+        patterns.is_empty() || patterns.iter().any(|pattern| wildcard::matches(pattern, &output.name))
+    };
+    Ok(all.iter().filter(is_selected).collect())
+}
+
+/// Returns whether a missing value is an error. Only the plain list of all outputs can be incomplete.
+fn needs_every_value(args: &OutputArgs) -> bool {
+    args.show_secrets || args.dotenv || !args.names.is_empty()
+}
+
+fn renderer_with_secrets(
+    ui: &Ui,
+    workspace: &Workspace,
+    args: &OutputArgs,
+) -> Result<OutputRenderer, Failure> {
+    let access = if needs_every_value(args) { SecretsAccess::Required } else { SecretsAccess::IfReadable };
+    let (secrets, unreadable) = load_secrets(&workspace.store, access)?;
+    if let Some(reason) = unreadable {
+        ui.note(&format!("warning: some outputs are unavailable: {reason}"));
+    }
+    Ok(OutputRenderer::new(workspace, secrets.map(Arc::new)))
+}
+
+fn render_rows<'a>(
+    renderer: &OutputRenderer,
+    selected: &[&'a Output<'_>],
+    args: &OutputArgs,
+) -> Result<Vec<OutputRow<'a>>, Failure> {
+    let mut rows = Vec::new();
+    for output in selected {
+        let value = renderer.render(output, args.show_secrets)?;
+        // A pattern does not reveal a secret, because it may match more than the user expects.
+        let is_hidden = value.is_sensitive && !args.show_secrets && !args.names.contains(&output.name);
+        rows.push(OutputRow {
+            name: &output.name,
+            description: &output.declaration.description,
+            is_sensitive: value.is_sensitive,
+            shown: if is_hidden {
+                Shown::Hidden
+            } else {
+                value.text.map_or_else(Shown::Missing, Shown::Value)
+            },
+        });
+    }
+    Ok(rows)
+}
+
+fn check_complete(rows: &[OutputRow<'_>]) -> Result<(), Failure> {
+    let Some((name, secret)) = rows.iter().find_map(|row| Some((row.name, row.missing_secret()?))) else {
+        return Ok(());
+    };
+    let message = format!("cannot print {name}: the secret {secret} has no value yet");
+    Err(Failure::new(Reason::Secrets, message)
+        .hint("`hacluster plan` generates the missing secrets of the inventory"))
+}
+
+fn format_rows(rows: &[OutputRow<'_>], args: &OutputArgs) -> Result<String, Failure> {
+    if args.dotenv {
+        return outputs::dotenv(rows).map_err(|[one, other]| {
+            let variable = outputs::variable_name(one);
+            Failure::new(Reason::Usage, format!("the outputs {one} and {other} would both set {variable}"))
+                .hint("pass the names of the outputs that you need")
+        });
+    }
+    Ok(match rows {
+        [OutputRow { name, shown: Shown::Value(value), .. }] if args.names == [*name] => format!("{value}\n"),
+        _ => outputs::text(rows),
+    })
+}
