@@ -37,7 +37,7 @@ const REQUIRED: [&str; 6] = [
 /// The sections that configure a DCS, which holds the leader lock.
 const DCS_SECTIONS: [&str; 7] = ["etcd", "etcd3", "consul", "zookeeper", "exhibitor", "kubernetes", "raft"];
 /// Integer settings and their minimum values. Patroni silently replaces a lower value.
-const INTEGERS: [(&str, u64); 8] = [
+const INTEGERS: [(&str, i64); 8] = [
     ("bootstrap.dcs.ttl", 20),
     ("bootstrap.dcs.loop_wait", 1),
     ("bootstrap.dcs.retry_timeout", 3),
@@ -45,7 +45,8 @@ const INTEGERS: [(&str, u64); 8] = [
     ("bootstrap.dcs.primary_start_timeout", 0),
     ("bootstrap.dcs.synchronous_node_count", 1),
     ("tags.failover_priority", 0),
-    ("watchdog.safety_margin", 0),
+    // With -1, the watchdog expires after half of the TTL.
+    ("watchdog.safety_margin", -1),
 ];
 const CHOICES: [(&str, &[&str]); 4] = [
     ("watchdog.mode", &["off", "automatic", "required"]),
@@ -103,9 +104,9 @@ fn check_sections(tree: &Node) -> Vec<Finding> {
 }
 
 fn check_integers(tree: &Node) -> Vec<Finding> {
-    let check_integer = |(path, min): &(&str, u64)| {
+    let check_integer = |(path, min): &(&str, i64)| {
         let (line, text) = tree.text(path)?;
-        let is_invalid = text.parse::<u64>().ok().is_none_or(|number| number < *min);
+        let is_invalid = text.parse::<i64>().ok().is_none_or(|number| number < *min);
         is_invalid.then(|| {
             Finding::new(
                 line,
@@ -170,4 +171,20 @@ fn check_values(tree: &Node) -> Vec<Finding> {
         ));
     }
     findings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_safety_margin_may_be_minus_one() {
+        let findings = |margin: i32| {
+            let Ok(tree) = parse(&format!("watchdog:\n  safety_margin: {margin}\n")) else {
+                panic!("{margin}")
+            };
+            check_integers(&tree).len()
+        };
+        assert_eq!([-2, -1, 0, 5].map(findings), [1, 0, 0, 0]);
+    }
 }
