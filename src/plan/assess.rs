@@ -8,6 +8,7 @@ use super::observed::ObservedState;
 use crate::expand::Resource;
 use crate::facts::Facts;
 use crate::graph::Graph;
+use crate::playbook::Once;
 use crate::problem::Problems;
 use crate::render::Renderer;
 use crate::resource::{
@@ -76,7 +77,9 @@ impl Planner<'_> {
             return None;
         }
         let leader = leader.filter(|host| is_reachable(host));
-        let first = || resource.hosts.iter().map(String::as_str).find(|host| is_reachable(host));
+        let candidates = if resource.once == Some(Once::First) { 1 } else { resource.hosts.len() };
+        let first =
+            || resource.hosts.iter().take(candidates).map(String::as_str).find(|host| is_reachable(host));
         leader.or_else(first).map(str::to_owned)
     }
 

@@ -130,7 +130,7 @@ pub enum Once {
     Leader,
     /// The step runs on any reachable node.
     Any,
-    /// The step runs on the first reachable node of the role, which is also the node that `Any` selects.
+    /// The step runs on the first node of the role, and is deferred while that node is unreachable.
     First,
 }
 

@@ -112,3 +112,19 @@ fn leader_step_is_deferred_if_the_leader_is_unreachable() {
     observed.unreachable.insert("node1".to_owned(), "its key is not trusted".to_owned().into());
     assert_eq!(cluster.planner().host_of(step, &observed), None);
 }
+
+/// The guard of a step may read a file that only the first host has, so another host would repeat the step.
+#[test]
+fn first_step_is_deferred_if_the_first_host_is_unreachable() {
+    use crate::playbook::Once;
+    let cluster = TestModel::lab();
+    let mut observed = ObservedState::default();
+    observed.facts.insert("node2".to_owned(), Facts::default());
+    let mut step = cluster.resources[cluster.find("cluster/wait:database-vip")].clone();
+    step.once = Some(Once::Any);
+    assert_eq!(cluster.planner().host_of(&step, &observed).as_deref(), Some("node2"));
+    step.once = Some(Once::First);
+    assert_eq!(cluster.planner().host_of(&step, &observed), None);
+    observed.facts.insert("node1".to_owned(), Facts::default());
+    assert_eq!(cluster.planner().host_of(&step, &observed).as_deref(), Some("node1"));
+}
