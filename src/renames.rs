@@ -10,6 +10,7 @@ use serde_json::Value as Json;
 use crate::alias::{Aliases, Scope};
 use crate::expand::Resource;
 use crate::ledger::Ledger;
+use crate::resource::Kind;
 use crate::wildcard;
 
 /// Maps former names of the declared resources to their current names.
@@ -26,12 +27,12 @@ impl Renames {
     pub fn new(aliases: &Aliases, resources: &[Resource]) -> Self {
         let mut renames = Self { aliases: aliases.clone(), ..Self::default() };
         for resource in resources {
-            renames.add_resource(aliases, resource);
+            renames.add_resource(aliases, resource, was_named_after_step(resource, resources));
         }
         renames
     }
 
-    fn add_resource(&mut self, aliases: &Aliases, resource: &Resource) {
+    fn add_resource(&mut self, aliases: &Aliases, resource: &Resource, had_step_name: bool) {
         let (playbook, step) = (resource.playbook.as_str(), resource.step.as_str());
         let steps = aliases.former_names(Scope::Step, &format!("{playbook}/"), step);
         for old_playbook in aliases.former_names(Scope::Playbook, "", playbook).into_iter().chain([playbook])
@@ -44,7 +45,8 @@ impl Renames {
         let Some((owner, label)) = resource.id.split_once('/') else { return };
         let (kind, name) = (label.split(':').next().unwrap_or_default(), resource.kind.manage().name());
         let mut names = aliases.former_names(Scope::Resource, &format!("{kind}:"), &name);
-        names.extend(steps.iter().filter(|_| name == step));
+        names.extend(steps.iter().filter(|_| name == step || had_step_name));
+        names.extend(had_step_name.then_some(step));
         names.push(&name);
         for old_kind in aliases.former_names(Scope::Kind, "", kind).into_iter().chain([kind]) {
             for old_name in names.iter().filter(|old_name| old_kind != kind || **old_name != name) {
@@ -128,6 +130,17 @@ impl Renames {
             }
         }
     }
+}
+
+/// Returns whether earlier releases ignored the resource's own `name` and used the name of its step, and no
+/// other resource has that name now.
+fn was_named_after_step(resource: &Resource, all: &[Resource]) -> bool {
+    let has_step_name = |other: &Resource| {
+        other.kind.word() == resource.kind.word() && other.kind.manage().name() == *resource.step
+    };
+    matches!(resource.kind, Kind::Command(_) | Kind::Assert(_) | Kind::Wait(_))
+        && !has_step_name(resource)
+        && !all.iter().any(has_step_name)
 }
 
 fn rename_key(value: &mut Json, path: &str, new: &str) {
@@ -279,5 +292,24 @@ sysctl = { "vm.swappiness" = "1" }
         }
         assert!(renames.current_names("shop/*").is_empty());
         assert_eq!(renames.former_ids("n1/user:shop").collect::<Vec<_>>(), ["n1/account:shop"]);
+    }
+
+    #[test]
+    fn an_explicit_name_is_kept_and_the_step_name_becomes_a_former_name() {
+        let steps = r#"
+            playbook = { name = "shop", title = "a shop", on = "base" }
+            step = [
+                { name = "one", command = { name = "migrate", run = "true", creates = "/srv/x" } },
+                { name = "two", assert = { name = "mounted", check = "true", message = "no" } },
+                { name = "three", wait = { name = "ready", run = "true" } },
+            ]"#;
+        let playbooks = [playbook::parse(&Source::new("shop.toml", steps)).unwrap()];
+        let context = json!({ "hosts": [{ "name": "n1", "roles": ["base"] }] });
+        let resources = expand(&playbooks, &context, &Renderer::new(None, None)).unwrap();
+        let ids: Vec<&str> = resources.iter().map(|resource| resource.id.as_str()).collect();
+        assert_eq!(ids, ["n1/command:migrate", "n1/assert:mounted", "n1/wait:ready"]);
+        let renames = Renames::new(&Aliases::default(), &resources);
+        assert_eq!(renames.current_id("n1/command:one".to_owned()), "n1/command:migrate");
+        assert_eq!(renames.current_names("wait:three"), ["wait:ready"]);
     }
 }

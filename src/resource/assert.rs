@@ -32,7 +32,9 @@ impl ResourceKind for Assert {
     }
 
     fn set_step_name(&mut self, step: &str) {
-        step.clone_into(&mut self.name);
+        if self.name.is_empty() {
+            step.clone_into(&mut self.name);
+        }
     }
 
     fn paths(&self) -> Vec<&str> {
