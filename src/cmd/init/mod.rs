@@ -13,6 +13,7 @@ use serde_json::json;
 
 use super::hosts;
 use crate::cli::{Globals, InitArgs};
+use crate::component::postgres::config::existing::ExistingSettings;
 use crate::error::{Exit, Failure, Reason};
 use crate::facts::Facts;
 use crate::inventory::{Cidr, InventoryDraft, Machine, Major};
@@ -54,7 +55,13 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     draft.read()?;
     let key = add_recovery_key(ui, &mut draft);
     write_inventory(file, &draft.text())?;
-    ui.json(&json!({ "type": "inventory", "file": file, "recovery_key": key }))?;
+    let omitted: Vec<String> = draft.found.iter().flat_map(ExistingSettings::omitted_rules).collect();
+    ui.json(
+        &json!({ "type": "inventory", "file": file, "recovery_key": key, "omitted_hba_rules": omitted }),
+    )?;
+    for rule in &omitted {
+        ui.note(&format!("warning: `adopt` will drop the pg_hba.conf rule {rule}"));
+    }
     ui.print(&format!("\n{table}\n{}\n", backup_advice(&draft, key.as_deref())))?;
     let next = next_step(&draft);
     ui.print_success(&format!("Wrote {}. Review it and edit it as needed.\n{next}", file.display()))?;

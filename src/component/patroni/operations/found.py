@@ -30,7 +30,7 @@ select json_build_object(
     'rules', (select coalesce(json_agg(json_build_object(
         'type', type, 'databases', database, 'users', user_name, 'address', address, 'netmask', netmask,
         'method', auth_method) order by line_number), '[]')
-        from pg_hba_file_rules where error is null and type <> 'local' and coalesce(netmask, '') !~ ':'))
+        from pg_hba_file_rules where error is null))
 """
 
 

@@ -1,7 +1,7 @@
 //! Converts the settings discovered on an existing Patroni cluster into inventory tables.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde::Deserialize;
 
@@ -26,6 +26,7 @@ const MANAGED_PARAMETERS: [&str; 14] = [
     "wal_log_hints",
 ];
 const MANAGED_PREFIXES: [&str; 4] = ["archive_", "lc_", "recovery_", "ssl"];
+const ANY_ADDRESS: &str = "0.0.0.0/0";
 
 /// The configuration of an existing cluster, as reported by its primary.
 #[derive(Debug, Clone, Deserialize)]
@@ -80,7 +81,7 @@ struct Rule {
     databases: Vec<String>,
     users: Vec<String>,
     address: Option<String>,
-    netmask: Option<Ipv4Addr>,
+    netmask: Option<IpAddr>,
     method: String,
 }
 
@@ -113,9 +114,22 @@ impl ExistingSettings {
             };
             format!("\n[[postgres.database]]\nname = {}\n{owner}", quoted(&database.name))
         });
-        let rules = self.rules.iter().flat_map(Rule::texts);
+        let rules = self.rules.iter().flat_map(|rule| rule.texts(self));
         let contents: String = users.chain(databases).chain(rules).collect();
         format!("{text}\n[postgres.parameters]\n{parameters}{contents}")
+    }
+
+    /// Returns each `pg_hba.conf` rule that the inventory does not carry over, with the reason.
+    pub(crate) fn omitted_rules(&self) -> Vec<String> {
+        let pairs = self.rules.iter().flat_map(|rule| rule.pairs().map(move |pair| (rule, pair)));
+        pairs.filter_map(|(rule, (database, user))| rule.convert(self, database, user).err()).collect()
+    }
+
+    /// Returns whether a `[[postgres.hba]]` rule can refer to this database and user.
+    fn declares(&self, database: &str, user: &str) -> bool {
+        let is_keyword = ["all", "postgres", "sameuser", "samerole"].contains(&database);
+        (is_keyword || self.databases.iter().any(|known| known.name == database))
+            && (user == "all" || self.users.iter().any(|known| known.name == user.trim_start_matches('+')))
     }
 
     fn synchronous_settings(&self) -> String {
@@ -155,30 +169,75 @@ impl User {
 }
 
 impl Rule {
-    /// Returns one `[[postgres.hba]]` table per database and user of the rule. Loopback, replication and
-    /// superuser rules are skipped, because hacluster generates its own.
-    fn texts(&self) -> Vec<String> {
-        let address = match (self.address.as_deref(), self.netmask) {
-            (Some("all"), _) => Some("0.0.0.0/0".to_owned()),
-            (Some(address), Some(mask)) => address.parse().ok().map(|address| {
-                Cidr::new(address, u8::try_from(u32::from(mask).leading_ones()).unwrap_or(32)).to_string()
-            }),
-            _ => None,
+    /// Returns one `[[postgres.hba]]` table per database and user of the rule, or a comment for each pair
+    /// that is not carried over.
+    fn texts(&self, found: &ExistingSettings) -> Vec<String> {
+        let comment = |omitted: String| format!("\n# Not carried over from pg_hba.conf: {omitted}\n");
+        let text = |(database, user): (&str, &str)| {
+            self.convert(found, database, user).unwrap_or_else(|omitted| Some(comment(omitted)))
         };
-        let Some(address) = address.filter(|address| !address.starts_with("127.")) else { return Vec::new() };
-        let method = if self.method == "reject" { "method = \"reject\"\n" } else { "" };
-        let databases = self.databases.iter().filter(|database| *database != "replication");
-        let pairs = databases.flat_map(|database| self.users.iter().map(move |user| (database, user)));
-        let known = pairs.filter(|(_, user)| *user != "postgres");
-        let text = |(database, user): (&String, &String)| {
-            format!(
-                "\n[[postgres.hba]]\ntype = \"{}\"\ndatabase = {}\nuser = {}\naddress = \"{address}\"\n{method}",
-                self.r#type,
-                quoted(database),
-                quoted(user)
-            )
+        self.pairs().filter_map(text).collect()
+    }
+
+    fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.databases.iter().flat_map(|database| self.users.iter().map(move |user| (&**database, &**user)))
+    }
+
+    /// Returns the table for one database and user, or `None` if hacluster generates its own rule for such
+    /// connections. The error is the rule and the reason why it has no table.
+    fn convert(
+        &self,
+        found: &ExistingSettings,
+        database: &str,
+        user: &str,
+    ) -> Result<Option<String>, String> {
+        let (kind, network) = (self.r#type.as_str(), self.network());
+        let omit = |reason: &str| {
+            let rule =
+                [kind, database, user, &network, &self.method].map(|word| word.escape_debug().to_string());
+            Err(format!("`{}` ({reason})", rule.join(" ").replace("  ", " ")))
         };
-        known.map(text).collect()
+        let (is_local, is_reject) = (kind == "local", self.method == "reject");
+        let is_from_node = is_local || network.starts_with("127.");
+        let is_system = database == "replication" || user == "postgres";
+        if is_system || (is_from_node && user == "all") {
+            let is_replaced = !is_reject && (is_system || !is_local || self.method == "scram-sha-256");
+            return if is_replaced {
+                Ok(None)
+            } else {
+                omit("the cluster's own connections need the default rules")
+            };
+        }
+        let is_ipv4 = network == ANY_ADDRESS || self.netmask.is_some_and(|mask| mask.is_ipv4());
+        if !is_local && !is_ipv4 {
+            return omit("only IPv4 networks are supported");
+        }
+        if !["local", "host", "hostssl", "hostnossl"].contains(&kind) {
+            return omit("the connection type is not supported");
+        }
+        if !found.declares(database, user) {
+            return omit("its user or database is not in the inventory");
+        }
+        let address = if is_local { String::new() } else { format!("address = \"{network}\"\n") };
+        let is_kept = is_reject || self.method == "peer";
+        let method = if is_kept { format!("method = \"{}\"\n", self.method) } else { String::new() };
+        let (database, user) = (quoted(database), quoted(user));
+        Ok(Some(format!(
+            "\n[[postgres.hba]]\ntype = \"{kind}\"\ndatabase = {database}\nuser = {user}\n{address}{method}"
+        )))
+    }
+
+    /// Returns the rule's network in CIDR notation, its host name, or an empty string for a local rule.
+    fn network(&self) -> String {
+        let address = self.address.as_deref().unwrap_or_default();
+        match (address.parse(), self.netmask) {
+            _ if address == "all" => ANY_ADDRESS.to_owned(),
+            (Ok(address), Some(IpAddr::V4(mask))) => {
+                Cidr::new(address, u8::try_from(mask.to_bits().leading_ones()).unwrap_or(32)).to_string()
+            }
+            (_, Some(IpAddr::V6(mask))) => format!("{address}/{}", mask.to_bits().leading_ones()),
+            _ => address.to_owned(),
+        }
     }
 }
 
@@ -211,6 +270,47 @@ mod tests {
         let expected = "synchronous = true\nsynchronous_mode = \"quorum\"\n\
                         synchronous_mode_strict = true\nsynchronous_node_count = 2\n";
         assert!(found.text().contains(expected), "{}", found.text());
+    }
+
+    fn with_rule(kind: &str, user: &str, address: &str, method: &str) -> ExistingSettings {
+        let (address, netmask) =
+            address.split_once('/').map_or((address, None), |(ip, mask)| (ip, Some(mask)));
+        let mut found: serde_json::Value = serde_json::from_str(DISCOVERY_OUTPUT).unwrap();
+        found["rules"] = serde_json::json!([{
+            "type": kind, "databases": ["app"], "users": [user], "method": method,
+            "address": Some(address).filter(|address| !address.is_empty()), "netmask": netmask,
+        }]);
+        serde_json::from_value(found).unwrap()
+    }
+
+    #[test]
+    fn rules_that_cannot_be_carried_over_are_reported() {
+        for (found, rule) in [
+            (with_rule("host", "app", "fd00::/ffff:ffff::", "md5"), "`host app app fd00::/32 md5`"),
+            (with_rule("host", "app", "kiosk.lan", "reject"), "`host app app kiosk.lan reject`"),
+            (with_rule("local", "all", "", "reject"), "`local app all reject`"),
+            (with_rule("local", "nobody", "", "peer"), "`local app nobody peer`"),
+            (with_rule("local", "all", "", "peer"), "`local app all peer`"),
+            (with_rule("host", "postgres", "all", "reject"), "`host app postgres 0.0.0.0/0 reject`"),
+        ] {
+            let (omitted, text) = (found.omitted_rules(), found.text());
+            assert!(omitted.len() == 1 && omitted[0].starts_with(rule), "{rule}: {omitted:?}");
+            assert!(text.contains(rule) && !text.contains("[[postgres.hba]]"), "{text}");
+        }
+    }
+
+    #[test]
+    fn local_and_loopback_rules_of_a_user_are_kept() {
+        for (found, ending) in [
+            (with_rule("local", "app", "", "reject"), "user = \"app\"\nmethod = \"reject\"\n"),
+            (with_rule("local", "app", "", "peer"), "user = \"app\"\nmethod = \"peer\"\n"),
+            (
+                with_rule("host", "app", "127.0.0.1/255.255.255.255", "reject"),
+                "1/32\"\nmethod = \"reject\"\n",
+            ),
+        ] {
+            assert!(found.text().ends_with(ending) && found.omitted_rules().is_empty(), "{}", found.text());
+        }
     }
 
     #[test]
