@@ -11,8 +11,8 @@
 //! drill then starts from a snapshot or from fresh hosts.
 //!
 //! Drills need root and run in a fixed order, so they are not listed as tests. `--list` prints only
-//! the one test that needs no lab, which checks that each case of the fault matrix is covered
-//! exactly once.
+//! the two tests that need no lab. They check that each case of the fault matrix is covered exactly
+//! once, and that the support table matches the drills.
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -50,6 +50,7 @@ mod signals;
 mod test_certificate;
 mod sql;
 mod stage;
+mod support;
 mod secret_scanner;
 mod table;
 mod invariant_monitor;
@@ -78,7 +79,7 @@ fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
     if args.iter().any(|a| a == "--list") {
         if !args.iter().any(|a| a == "--ignored") {
-            println!("{COVERAGE_TEST}: test");
+            println!("{COVERAGE_TEST}: test\n{}: test", support::TEST_NAME);
         }
         return;
     }
@@ -94,11 +95,15 @@ fn main() {
         return;
     }
     let names: Vec<String> = args.into_iter().filter(|a| !a.starts_with("--")).collect();
-    let problems = coverage_problems(&[drills::lanes().concat(), drills::LAST.to_vec()].concat());
+    let all = [drills::lanes().concat(), drills::LAST.to_vec()].concat();
+    let problems = coverage_problems(&all);
     if !problems.is_empty() {
         exit_with_error(&format!("the fault matrix is inconsistent:\n{}", problems.join("\n")));
     }
-    if names != [COVERAGE_TEST] {
+    if names.is_empty() || names == [support::TEST_NAME] {
+        support::check(&all).unwrap_or_else(|error| exit_with_error(&error));
+    }
+    if names != [COVERAGE_TEST] && names != [support::TEST_NAME] {
         run_selected_drills(&names);
     }
 }

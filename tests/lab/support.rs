@@ -1,0 +1,151 @@
+//! Generates and checks `docs/reference/support.md` from `tests/support.toml` and the list of drills.
+//!
+//! The rows name only tests. Each level is derived from the tiers of those tests, so the page cannot claim
+//! more than the suite runs. `HACLUSTER_CASES=update cargo test --test lab -- support-table` rewrites the page.
+
+use std::fs;
+
+use hacluster::release::RELEASES;
+use serde::Deserialize;
+
+use crate::command::{Result, ensure};
+use crate::lab::repository_root;
+use crate::operator_dir::read;
+use crate::runner::{Drill, Tier};
+use crate::stage::StartState;
+
+pub const TEST_NAME: &str = "support-table";
+const PAGE: &str = "docs/reference/support.md";
+
+const PAGE_HEADER: &str = "# Support levels
+
+This page shows how each component and operating system is tested. It is generated from `tests/support.toml` and the tiers
+of the [drills](../../CONTRIBUTING.md#the-lab).
+
+| Level | Meaning |
+|---|---|
+| Real program in CI | The real program runs in every `tests/all`. |
+| Real program in the full tier | The real program runs in `HACLUSTER_LAB=full tests/all`, before each release. |
+| Stand-in | hacluster runs against an imitation of the program or service. |
+| Rendered only | The generated files are checked, but no program runs them. |
+
+A drill marked *optional* needs files that you supply in `HACLUSTER_LAB_ARTIFACTS`, and does not count toward a level.
+";
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SupportTable {
+    component: Vec<Row>,
+    system: Vec<Row>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Row {
+    name: String,
+    /// The built-in playbooks of a component.
+    playbooks: Vec<String>,
+    /// The name of an operating system in playbooks, such as `debian13`.
+    release: String,
+    /// The drills and integration test files that run the real program.
+    real: Vec<String>,
+    /// The drills and integration test files that run a stand-in.
+    stand_in: Vec<String>,
+    note: String,
+}
+
+/// Fails if a row is missing or names an unknown test, or if the page is out of date.
+pub fn check(drills: &[Drill]) -> Result {
+    let text = read(&repository_root().join("tests/support.toml"))?;
+    let table: SupportTable =
+        toml::from_str(&text).map_err(|error| format!("tests/support.toml: {error}"))?;
+    check_playbooks(&table.component)?;
+    check_systems(&table.system, drills)?;
+    let components = render_section("Components", "Component", &table.component, drills)?;
+    let systems = render_section("Operating systems", "System", &table.system, drills)?;
+    let (path, page) = (repository_root().join(PAGE), format!("{PAGE_HEADER}{components}{systems}"));
+    if std::env::var("HACLUSTER_CASES").as_deref() == Ok("update") {
+        fs::write(&path, &page).map_err(|error| format!("{PAGE}: {error}"))?;
+    }
+    ensure!(
+        read(&path)? == page,
+        "{PAGE} is out of date; run HACLUSTER_CASES=update cargo test --test lab -- {TEST_NAME}"
+    );
+    Ok(())
+}
+
+fn check_playbooks(rows: &[Row]) -> Result {
+    let files = hacluster::builtin::playbooks();
+    let built_in: Vec<&str> = files.keys().map(|file| file.trim_end_matches(".toml")).collect();
+    let listed: Vec<&str> = rows.iter().flat_map(|row| &row.playbooks).map(String::as_str).collect();
+    for name in &built_in {
+        ensure!(listed.contains(name), "tests/support.toml has no row for the playbook {name}");
+    }
+    for name in &listed {
+        ensure!(built_in.contains(name), "tests/support.toml names the unknown playbook {name}");
+    }
+    Ok(())
+}
+
+/// Checks that each release has a row, and that the row's drills run on that release.
+fn check_systems(rows: &[Row], drills: &[Drill]) -> Result {
+    for release in RELEASES.iter().map(|release| release.system) {
+        ensure!(rows.iter().any(|row| row.release == release), "tests/support.toml has no row for {release}");
+    }
+    let release_of =
+        |drill: &Drill| if drill.start_state == StartState::Bookworm { "debian12" } else { "debian13" };
+    for row in rows {
+        for name in &row.real {
+            let runs_there = |drill: &Drill| drill.name == name && release_of(drill) == row.release;
+            ensure!(drills.iter().any(runs_there), "no drill {name} runs on {}", row.name);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the tier of a drill, or of a file of integration tests, which run in CI.
+fn tier_of(test: &str, drills: &[Drill]) -> Result<Tier> {
+    if test.starts_with("tests/") {
+        let text = read(&repository_root().join(test))?;
+        ensure!(
+            text.contains("#[test]") && !text.contains("#[ignore"),
+            "CI does not run all tests of {test}"
+        );
+        return Ok(Tier::Quick);
+    }
+    let drill = drills.iter().find(|drill| drill.name == test);
+    drill.map(|drill| drill.tier).ok_or_else(|| format!("tests/support.toml names the unknown drill {test}"))
+}
+
+fn render_section(heading: &str, subject: &str, rows: &[Row], drills: &[Drill]) -> Result<String> {
+    let rows = rows.iter().map(|row| render_row(row, drills)).collect::<Result<String>>()?;
+    Ok(format!(
+        "\n## {heading}\n\n| {subject} | Level | Tests with the real program | Tests with a stand-in | Notes |\n\
+         |---|---|---|---|---|\n{rows}"
+    ))
+}
+
+fn render_row(row: &Row, drills: &[Drill]) -> Result<String> {
+    let tiers = |tests: &[String]| tests.iter().map(|test| tier_of(test, drills)).collect::<Result<Vec<_>>>();
+    let (real, stand_in) = (tiers(&row.real)?, tiers(&row.stand_in)?);
+    let level = if real.contains(&Tier::Quick) {
+        "Real program in CI"
+    } else if real.contains(&Tier::Full) {
+        "Real program in the full tier"
+    } else if stand_in.iter().any(|tier| *tier != Tier::Artifacts) {
+        "Stand-in"
+    } else {
+        "Rendered only"
+    };
+    let (real, stand_in) = (render_tests(&row.real, &real), render_tests(&row.stand_in, &stand_in));
+    Ok(format!("| {} | {level} | {real} | {stand_in} | {} |\n", row.name, row.note))
+}
+
+fn render_tests(tests: &[String], tiers: &[Tier]) -> String {
+    let render = |(test, tier): (&String, &Tier)| match tier {
+        Tier::Quick => format!("`{test}` (CI)"),
+        Tier::Full => format!("`{test}` (full)"),
+        Tier::Artifacts => format!("`{test}` (optional)"),
+    };
+    tests.iter().zip(tiers).map(render).collect::<Vec<_>>().join(", ")
+}
