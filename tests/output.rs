@@ -189,10 +189,10 @@ fn endpoints_need_no_secrets_but_a_requested_secret_does() {
 
 #[test]
 fn mistakes_get_a_hint() {
-    let project = project_with("[[postgres.user]]\nname = \"App\"\n");
+    let project = project_with("[[postgres.user]]\nname = \"a-b\"\n[[postgres.user]]\nname = \"a_b\"\n");
     for (arguments, expected) in [
         (&["output", "redis.ulr"][..], "did you mean redis.url?"),
-        (&["output", "--dotenv"], "would both set POSTGRES_APP_PASSWORD"),
+        (&["output", "--dotenv"], "would both set HAPROXY_A_B_POSTGRES_READ_URL"),
         (&["secrets", "get", "authority"], "hacluster output ca_certificate"),
     ] {
         let ended = project.run(arguments);

@@ -8,6 +8,7 @@ use crate::expand::Output;
 use crate::inventory::nearest;
 use crate::report::outputs::{self, OutputRow, Shown};
 use crate::report::ui::Ui;
+use crate::secrets::CA_SECRET_NAME;
 use crate::wildcard;
 use crate::workspace::outputs::{OutputRenderer, sorted_outputs};
 use crate::workspace::secrets_access::{SecretsAccess, load_secrets};
@@ -97,7 +98,8 @@ fn check_complete(rows: &[OutputRow<'_>]) -> Result<(), Failure> {
     let Some((name, secret)) = rows.iter().find_map(|row| Some((row.name, row.missing_secret()?))) else {
         return Ok(());
     };
-    let message = format!("cannot print {name}: the secret {secret} has no value yet");
+    let subject = if secret == CA_SECRET_NAME { "the CA".to_owned() } else { format!("the secret {secret}") };
+    let message = format!("cannot print {name}: {subject} has no value yet");
     Err(Failure::new(Reason::Secrets, message)
         .hint("`hacluster plan` generates the missing secrets of the inventory"))
 }

@@ -106,9 +106,9 @@ fn check_systems(rows: &[Row], drills: &[Drill]) -> Result {
 /// Returns the tier of a drill, or of a file of integration tests, which run in CI.
 fn tier_of(test: &str, drills: &[Drill]) -> Result<Tier> {
     if test.starts_with("tests/") {
-        let text = read(&repository_root().join(test))?;
+        let source = read(&repository_root().join(test))?;
         ensure!(
-            text.contains("#[test]") && !text.contains("#[ignore"),
+            source.contains("#[test]") && !source.contains("#[ignore"),
             "CI does not run all tests of {test}"
         );
         return Ok(Tier::Quick);

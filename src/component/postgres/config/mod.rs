@@ -75,7 +75,7 @@ table! {
         timescaledb: bool = false;
         /// networks that may connect; defaults to the LAN and the pod network
         allow: Vec<Cidr>;
-        /// additional names and addresses (SANs) for the certificates of PostgreSQL and PgBouncer
+        /// additional names and addresses (SANs) for the certificates of PostgreSQL and its connection pooler
         tls_san: Vec<DnsName>;
         /// whether a watchdog resets the node if Patroni hangs
         watchdog: Watchdog = Watchdog::Automatic;
