@@ -23,8 +23,8 @@ mod properties;
 mod readme;
 mod reference;
 mod secrets;
-#[path = "lab/seen.rs"]
-mod seen;
+#[path = "lab/measurement_file.rs"]
+mod measurement_file;
 mod ssh;
 mod error_messages;
 mod vagrant;

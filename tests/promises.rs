@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use crate::measurement_file::{DrillMeasurements, MeasurementsByDrill};
 use crate::reference::assert_page_is_current;
-use crate::seen::{DrillMeasurements, MeasurementsByDrill};
 
 const PAGE_HEADER: &str = "# Availability and durability guarantees
 
@@ -36,8 +36,8 @@ struct Promise {
     guarantee: String,
     drill: String,
     /// The name of the drill's measurement, or `None` if the drill only has to pass.
-    figure: Option<String>,
-    /// The name under which the page shows the measurement. Defaults to `figure`.
+    measurement: Option<String>,
+    /// The name under which the page shows the measurement. Defaults to `measurement`.
     label: Option<String>,
 }
 
@@ -64,9 +64,9 @@ fn format_measurement(label: &str, runs: &[f64]) -> String {
 }
 
 fn render_row(promise: &Promise, seen: Option<&DrillMeasurements>) -> String {
-    let Promise { scenario, guarantee, drill, figure, label } = promise;
+    let Promise { scenario, guarantee, drill, measurement, label } = promise;
     let runs = |name: &str| seen?.seconds.get(name).filter(|runs| !runs.is_empty());
-    let cell = match (figure, runs("took")) {
+    let cell = match (measurement, runs("took")) {
         (Some(name), _) => runs(name).map(|runs| format_measurement(label.as_ref().unwrap_or(name), runs)),
         (None, took) => took.map(|took| format!("Passed (runs: {})", took.len())),
     };
@@ -106,8 +106,8 @@ fn every_promise_names_its_drill() {
     let files = rust_files_below(&root.join("drills")).into_iter().chain([root.join("observed.rs")]);
     let source: String = files.map(|path| fs::read_to_string(path).unwrap()).collect();
     let promises: Promises = read_toml("tests/promises.toml");
-    for Promise { drill, figure, .. } in promises.promise {
-        for name in [Some(drill), figure].into_iter().flatten() {
+    for Promise { drill, measurement, .. } in promises.promise {
+        for name in [Some(drill), measurement].into_iter().flatten() {
             assert!(source.contains(&format!("\"{name}\"")), "no drill contains {name:?}");
         }
     }
@@ -125,9 +125,12 @@ fn rust_files_below(dir: &Path) -> Vec<PathBuf> {
 fn every_promised_measurement_is_taken_by_a_drill() {
     let drills: String = crate::architecture::rust_files("tests").into_iter().map(|(_, text)| text).collect();
     let promises: Promises = read_toml("tests/promises.toml");
-    for Promise { drill, figure, .. } in &promises.promise {
+    for Promise { drill, measurement, .. } in &promises.promise {
         assert!(drills.contains(&format!("\"{drill}\"")), "there is no drill {drill}");
-        let Some(figure) = figure else { continue };
-        assert!(drills.contains(&format!("figure(\"{figure}\"")), "no drill measures {figure:?}");
+        let Some(measurement) = measurement else { continue };
+        assert!(
+            drills.contains(&format!("record_measurement(\"{measurement}\"")),
+            "no drill measures {measurement:?}"
+        );
     }
 }

@@ -241,7 +241,7 @@ cd \"$2\" && cat PG_VERSION global/pg_control postgresql.conf
 for name in ./said ../said; do rm -f $name; ln -s VICTIM $name; done
 exit 1";
     let server = server.replace("VICTIM", fixture.file.to_str().unwrap());
-    let function = include_str!("../../src/component/patroni/trial.sh");
+    let function = include_str!("../../src/component/patroni/dry_run.sh");
     for planted in ["none", "PG_VERSION", "global/pg_control", "postgresql.conf"] {
         let script = format!(
             "{function}\nmkdir -p $open/global $open/bin; cd $open; umask 022

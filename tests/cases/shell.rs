@@ -18,7 +18,7 @@ fn write_scripts(dir: &Path) -> Vec<PathBuf> {
         ("prelude".to_owned(), PRELUDE.to_owned()),
         ("etcd_api".to_owned(), include_str!("../../src/component/etcd/api.sh").to_owned()),
         ("patroni_api".to_owned(), include_str!("../../src/component/patroni/api.sh").to_owned()),
-        ("patroni_trial".to_owned(), include_str!("../../src/component/patroni/trial.sh").to_owned()),
+        ("patroni_trial".to_owned(), include_str!("../../src/component/patroni/dry_run.sh").to_owned()),
         ("probe".to_owned(), probe_body(&everything(), "b7c1e0")),
     ];
     for (name, script) in resources::scripts() {

@@ -45,7 +45,7 @@ mod operator;
 mod page;
 mod operator_dir;
 mod runner;
-mod seen;
+mod measurement_file;
 mod signals;
 mod test_certificate;
 mod sql;

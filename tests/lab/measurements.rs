@@ -6,8 +6,8 @@ use std::fs::{self, File, OpenOptions};
 
 use crate::command::{Result, TimedCommand};
 use crate::lab::{repository_root, seconds};
+use crate::measurement_file::MeasurementsByDrill;
 use crate::runner::{DrillResult, Verdict};
-use crate::seen::MeasurementsByDrill;
 use crate::stage::Stage;
 
 /// The number of runs that are kept for each measurement. Older runs measured an older version of
@@ -18,7 +18,7 @@ impl Stage {
     /// Records a measurement in seconds under the name that `tests/promises.toml` uses for it.
     ///
     /// `tests/promises.rs` searches the source text for calls of this method by name.
-    pub fn figure(&mut self, name: &'static str, seconds: f64) {
+    pub fn record_measurement(&mut self, name: &'static str, seconds: f64) {
         self.measurements.push((name, seconds));
     }
 }

@@ -128,6 +128,6 @@ fn run_under_load(stage: &mut Stage, work: fn(&mut Stage) -> Result<String>) -> 
         "writes were down for {gap:.1} s, more than {:?} s ({summary})",
         stage.outage_limits.max_downtime
     );
-    stage.figure("write downtime", gap);
+    stage.record_measurement("write downtime", gap);
     Ok(format!("{summary}; gap {gap:.1} s, 0 lost"))
 }

@@ -8,7 +8,7 @@ use crate::resource::change::Change;
 use crate::resource::rollback::ChangeDryRun;
 use crate::shell::quote;
 
-const DRY_RUN_FUNCTIONS: &str = include_str!("trial.sh");
+const DRY_RUN_FUNCTIONS: &str = include_str!("dry_run.sh");
 
 impl PatroniConfig {
     /// Returns a dry run with all the desired parameters, or `None` if no parameter changes or

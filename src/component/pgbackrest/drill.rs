@@ -28,6 +28,6 @@ pub(crate) fn corrupt_backup_script(repository_dir: &str, stanza: &str) -> Strin
         "set -- {} {}\n{}",
         quote(&format!("{repository_dir}/backup/{stanza}")),
         quote(stanza),
-        include_str!("spoiled.sh")
+        include_str!("corrupt_backup.sh")
     )
 }

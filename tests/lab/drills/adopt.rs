@@ -75,7 +75,7 @@ fn adopts_without_restart(stage: &mut Stage) -> Result<String> {
     stage.lab.sh("node3", "pkill -f 'python3 -$'")?;
     application.wait()?;
     stage.expect(0, &["switchover", "node1"])?;
-    stage.figure("write downtime", gap);
+    stage.record_measurement("write downtime", gap);
     Ok(format!(
         "taken over in {:.0} s, {count} rows by one connection, none for {gap:.1} s",
         adoption.took.as_secs_f64()

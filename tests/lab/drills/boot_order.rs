@@ -49,7 +49,7 @@ fn recovers_in_any_boot_order(stage: &mut Stage) -> Result<String> {
             .map_err(|error| format!("{}: {error}", order.join(", ")))?;
         let took = start.elapsed().as_secs_f64();
         ensure!(took <= MAX_RECOVERY_SECONDS, "{}: writes were down for {took:.0} s", order.join(", "));
-        stage.figure("time to first write", took);
+        stage.record_measurement("time to first write", took);
         durations.push(format!("{took:.0}"));
         let late: Vec<&str> = HOSTS.into_iter().filter(|host| !order.contains(host)).collect();
         if !late.is_empty() {

@@ -96,6 +96,6 @@ fn fill_primary_disk(stage: &mut Stage, fill_script: &str) -> Result<String> {
     let ((lost, _), gap) = (log.lost(started_at), log.longest_gap(started_at)?);
     ensure!(lost == 0, "{lost} of {} acknowledged rows are lost", log.acked());
     ensure!(gap <= MAX_DOWNTIME_SECS, "writes were down for {gap:.1} s");
-    stage.figure("write downtime", gap);
+    stage.record_measurement("write downtime", gap);
     Ok(format!("writes were down for {gap:.1} s, {} rows acknowledged, 0 lost", log.acked()))
 }

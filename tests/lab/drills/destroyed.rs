@@ -146,7 +146,7 @@ fn destroy_and_reapply(stage: &mut Stage) -> Result<String> {
     ensure!(query_primary(stage, COUNT_ROWS)? == "1000", "{}", reapplied.describe());
     stage.expect_converged()?;
     let took = |output: &crate::command::Output| output.took.as_secs_f64();
-    stage.figure("time to rebuild", took(&reapplied));
+    stage.record_measurement("time to rebuild", took(&reapplied));
     Ok(format!("gone in {:.0} s, back with its data in {:.0} s", took(&destroy), took(&reapplied)))
 }
 
@@ -160,6 +160,6 @@ fn recover_from_etcd_loss(stage: &mut Stage) -> Result<String> {
     stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
     ensure!(query_primary(stage, COUNT_ROWS)? == "1000", "{}", reapplied.describe());
     stage.expect_converged()?;
-    stage.figure("recovery time", reapplied.took.as_secs_f64());
+    stage.record_measurement("recovery time", reapplied.took.as_secs_f64());
     Ok(format!("back in {:.0} s", reapplied.took.as_secs_f64()))
 }

@@ -42,6 +42,6 @@ fn check_hand_back(stage: &mut Stage) -> Result<String> {
     let log = inserter.finish()?;
     let ((lost, _), gap) = (log.lost(started_at), log.longest_gap(started_at)?);
     ensure!(leader != "nas" && lost == 0, "{leader} is the leader, {lost} rows are lost");
-    stage.figure("write downtime", gap);
+    stage.record_measurement("write downtime", gap);
     Ok(format!("{leader} is the leader again; writes were down for {gap:.1} s, 0 lost"))
 }

@@ -66,7 +66,7 @@ fn fail_all_nodes(stage: &mut Stage) -> Result<String> {
         (log.lost(second_failure), log.longest_gap(first_failure)?, log.longest_gap(second_failure)?);
     ensure!(lost <= MAX_LOST_ROWS, "{lost} acknowledged rows are lost");
     ensure!(longest_gap <= MAX_DOWNTIME_SECS, "writes were down for {longest_gap:.1} s");
-    stage.figure("write downtime", longest_gap);
+    stage.record_measurement("write downtime", longest_gap);
     Ok(format!(
         "the NAS alone wrote {last_gap:.1} s after the third loss, {longest_gap:.1} s at most; {lost} rows lost"
     ))

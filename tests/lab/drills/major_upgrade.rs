@@ -104,7 +104,7 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &["backup", "now", "--full"])?;
     let backups = stage.lab.sh("nas", "runuser -u postgres -- pgbackrest info")?;
     ensure!(backups.contains("(17)") && backups.matches("full backup").count() > 1, "{backups}");
-    stage.figure("write downtime", gap);
+    stage.record_measurement("write downtime", gap);
     Ok(format!("{:.0} s, writes were down for {gap:.0} s", upgraded.took.as_secs_f64()))
 }
 

@@ -95,7 +95,7 @@ fn recover_from_offsite_copy(stage: &mut Stage) -> Result<String> {
     ensure!(query_primary(stage, COUNT_ROWS)? == "2000", "{}", restore.describe());
     stage.expect_converged()?;
     let restore_secs = restore.took.as_secs_f64();
-    stage.figure("time to rebuild four empty nodes", total_secs);
+    stage.record_measurement("time to rebuild four empty nodes", total_secs);
     Ok(format!(
         "four empty machines: all healthy after {total_secs:.0} s, {restore_secs:.0} s of it for the data"
     ))

@@ -109,7 +109,7 @@ fn run_scenarios(stage: &mut Stage, scenarios: &[PartitionScenario]) -> Result<S
         }
         let (gap, coverage) = measure_partition(stage, host, partition, dead)
             .map_err(|error| format!("{target} {}: {error}", partition.name))?;
-        stage.figure("write downtime", gap);
+        stage.record_measurement("write downtime", gap);
         gaps.push(format!("{gap:.1}"));
         min_coverage = min_coverage.min(coverage);
     }

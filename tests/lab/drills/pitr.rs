@@ -72,7 +72,7 @@ fn restore_random_points(stage: &mut Stage) -> Result<String> {
         ensure!(found.trim() == format!("{point}|{point}|t"), "moment {point}, by {target:?}, has {found}");
     }
     durations.sort_by(f64::total_cmp);
-    stage.figure("temporary instance restore time", durations[durations.len() / 2]);
+    stage.record_measurement("temporary instance restore time", durations[durations.len() / 2]);
     Ok(format!(
         "20 of 20 of {RECOVERY_POINTS} moments exact, by name, place, time and transaction; {:.1} s, {:.1} to {:.1}",
         durations[durations.len() / 2],

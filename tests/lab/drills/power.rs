@@ -128,7 +128,7 @@ fn kill_primary(
         );
         ensure!(cut.gap <= limit, "writes stopped for {:.1} s, more than {limit} s", cut.gap);
         ensure!(cut.leader != "nas", "the NAS is the primary although nodes are up");
-        stage.figure("write downtime", cut.gap);
+        stage.record_measurement("write downtime", cut.gap);
         results.push(cut);
     }
     stage.expect_converged()?;
@@ -151,7 +151,7 @@ fn kill_two_nodes(stage: &mut Stage, limit: f64) -> Result<String> {
     let cut = cut_power(stage, &[&leader, other])?;
     ensure!(cut.leader != "nas", "the NAS is the primary although a node is up");
     ensure!(cut.gap <= limit, "writes stopped for {:.1} s, more than {limit} s", cut.gap);
-    stage.figure("write downtime", cut.gap);
+    stage.record_measurement("write downtime", cut.gap);
     stage.expect_converged()?;
     Ok(format!(
         "{} is the leader; gap {:.1} s, {} lost, rejoined in {:.1} s",
@@ -171,7 +171,7 @@ pub fn kill_all_hosts(stage: &mut Stage) -> Result<String> {
     let booted = killed_at.elapsed().as_secs_f64();
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     let healthy = killed_at.elapsed().as_secs_f64();
-    stage.figure("time until all members are healthy", healthy);
+    stage.record_measurement("time until all members are healthy", healthy);
     stage.expect_converged()?;
     Ok(format!("booted in {booted:.1} s, {leader} is the leader, all healthy after {healthy:.1} s"))
 }

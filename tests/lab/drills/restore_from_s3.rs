@@ -58,8 +58,8 @@ fn restores_after_losing_all_hosts(stage: &mut Stage) -> Result<String> {
     let (rows, lost) = inserter.finish()?.lost(failed_at);
     ensure!(lost <= MAX_LOSS_SECONDS, "{rows} rows are lost, the first of them {lost:.0} s before the end");
     let took = restored.took.as_secs_f64();
-    stage.figure("data loss", lost);
-    stage.figure("restore time", took);
+    stage.record_measurement("data loss", lost);
+    stage.record_measurement("restore time", took);
     Ok(format!(
         "the last {lost:.0} s are lost; {megabytes:.0} MB are back after {took:.0} s, {:.0} MB/s",
         megabytes / took

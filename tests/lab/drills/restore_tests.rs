@@ -8,7 +8,7 @@ use crate::stage::Stage;
 /// The member that runs the restore test.
 const HOST: &str = "node3";
 const RUN_RESTORE_TEST: &str =
-    "systemctl start pgbackrest-test || journalctl -q -o cat -n 20 -u pgbackrest-test";
+    "systemctl start pgbackrest-test || journalctl -q -o cat -n 40 -u pgbackrest-test -u postgres-beside";
 /// A script that installs a fake `df`, which reports a nearly full disk.
 const FAKE_FULL_DISK: &str =
     "printf '#!/bin/sh\\necho Avail\\necho 2048\\n' >/usr/local/bin/df; chmod 755 /usr/local/bin/df";
@@ -18,8 +18,10 @@ const FAKE_FULL_DISK: &str =
 pub fn check_restore_tests(stage: &mut Stage) -> Result<String> {
     query_primary(stage, "create table tried as select generate_series(1, 5000) as id")?;
     stage.lab.sh("nas", "systemctl start pgbackrest-backup@diff")?;
-    stage.lab.sh(HOST, RUN_RESTORE_TEST)?;
-    stage.lab.sh("node1", RUN_RESTORE_TEST)?;
+    for host in [HOST, "node1"] {
+        let log = stage.lab.sh(host, RUN_RESTORE_TEST)?;
+        ensure!(log.trim().is_empty(), "the restore test failed on {host}: {log}");
+    }
     let status = stage.expect(0, &["status"])?.stdout;
     let status_line =
         |stanza: &str| status.lines().find(|line| line.starts_with("restore test") && line.contains(stanza));

@@ -116,7 +116,7 @@ fn restore_dropped_table(stage: &mut Stage) -> Result<String> {
     ensure!(query_primary(stage, COUNT_ROWS)? == "1000", "{}", refused.describe());
     let timescaledb_secs = timescaledb::restore_dropped_hypertable(stage)?;
     restore_into_new_cluster(stage)?;
-    stage.figure("cluster restore time", restore.took.as_secs_f64());
-    stage.figure("TimescaleDB restore time", timescaledb_secs);
+    stage.record_measurement("cluster restore time", restore.took.as_secs_f64());
+    stage.record_measurement("TimescaleDB restore time", timescaledb_secs);
     Ok(format!("back in {:.0} s, TimescaleDB in {timescaledb_secs:.0} s", restore.took.as_secs_f64()))
 }

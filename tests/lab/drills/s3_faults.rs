@@ -44,7 +44,7 @@ fn writes_survive_s3_faults(stage: &mut Stage) -> Result<String> {
     proxy.terminate()?;
     let slow_gap = slow_gap?;
     stage.expect_converged()?;
-    stage.figure("write downtime", frozen_gap.max(denied_gap).max(busy_gap).max(slow_gap));
+    stage.record_measurement("write downtime", frozen_gap.max(denied_gap).max(busy_gap).max(slow_gap));
     Ok(format!(
         "longest gap {frozen_gap:.1} s while it hung, {denied_gap:.1} s while it denied all, {busy_gap:.1} s while it was \
          too busy, {slow_gap:.1} s while it was slow"

@@ -76,7 +76,7 @@ fn check_failover(stage: &mut Stage) -> Result<String> {
     let gap = client.write_for(seconds(12))?;
     ensure!(gap < MAX_DOWNTIME, "no write for {:.1} s", gap.as_secs_f64());
     client.ensure_no_writes_lost()?;
-    stage.figure("write downtime", gap.as_secs_f64());
+    stage.record_measurement("write downtime", gap.as_secs_f64());
     stage.lab.control(&["boot", victim])?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     wait_for("a plan without changes", seconds(60), seconds(3), || stage.expect_converged())?;

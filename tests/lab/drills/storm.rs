@@ -94,7 +94,7 @@ fn run_storm(stage: &mut Stage) -> Result<String> {
     ensure!(history.is_none(), "{}; seed {seed}", history.unwrap_or_default());
     let gap = log.longest_gap(started_at)?;
     ensure!(gap <= MAX_DOWNTIME_SECS, "writes were down for {gap:.1} s; seed {seed}");
-    stage.figure("write downtime", gap);
+    stage.record_measurement("write downtime", gap);
     let (written, redis_lost, redis_gap) =
         redis.finish(stage).map_err(|why| format!("{why}; seed {seed}"))?;
     stage.expect_converged()?;

@@ -45,7 +45,7 @@ fn measure_downtime(stage: &mut Stage) -> Result<String> {
     for round in 1..=5 {
         raise_connections(stage, round)?;
         let (gap, _) = switch_under_load(stage, stage.sql()?, APPLY)?;
-        stage.figure("write downtime", gap);
+        stage.record_measurement("write downtime", gap);
         gaps.push(gap);
     }
     stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
@@ -106,7 +106,7 @@ fn switch_without_errors(stage: &mut Stage, pool: &SqlClient, command: &[&str]) 
     let failed = log.failed();
     ensure!(failed == 0, "{failed} inserts failed during {command:?}, with a gap of {gap:.1} s");
     ensure!(gap <= MAX_POOL_WAIT_SECS, "clients waited {gap:.1} s during {command:?}");
-    stage.figure("client wait time", gap);
+    stage.record_measurement("client wait time", gap);
     Ok(gap)
 }
 

@@ -84,7 +84,7 @@ fn check_truenas_member(stage: &mut Stage) -> Result<String> {
         two_node_cut.gap
     );
     let full_cut_summary = kill_all_hosts(stage)?;
-    stage.figure("write downtime", two_node_cut.gap);
+    stage.record_measurement("write downtime", two_node_cut.gap);
     Ok(format!(
         "applied in {:.0} s; without the leader {:.1} s, without two nodes {:.1} s, {} rows lost; all at once: {full_cut_summary}",
         applied.took.as_secs_f64(),

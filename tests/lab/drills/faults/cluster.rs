@@ -68,7 +68,7 @@ fn frozen_primary_is_replaced(stage: &mut Stage) -> Result<String> {
     cluster.wait_healthy(&HOSTS, seconds(120))?;
     let rejoin_seconds = resumed_at.elapsed().as_secs_f64();
     ensure!(cluster.leader(observer)? == new_leader, "{new_leader} is no longer the leader");
-    stage.figure("time to failover", took);
+    stage.record_measurement("time to failover", took);
     Ok(format!(
         "{new_leader} led after {took:.1} s, {leader} followed {rejoin_seconds:.1} s after it went on"
     ))

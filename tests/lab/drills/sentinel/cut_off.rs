@@ -84,6 +84,6 @@ pub(super) fn partition_primary(stage: &mut Stage, client: &mut SentinelClient) 
         writes.len()
     );
     ensure!(lost.iter().all(|write| !write.is_replicated), "a write that WAIT confirmed is lost");
-    stage.figure("data loss when the primary is isolated", loss_window.as_secs_f64());
+    stage.record_measurement("data loss when the primary is isolated", loss_window.as_secs_f64());
     Ok(format!("{} of {} lost by a leader that was cut off, of {loss_window:?}", lost.len(), writes.len()))
 }
