@@ -130,7 +130,7 @@ fn render_row(row: &Row, drills: &[Drill]) -> Result<String> {
     let (real, stand_in) = (tiers(&row.real)?, tiers(&row.stand_in)?);
     let level = if real.contains(&Tier::Quick) {
         "Real program in CI"
-    } else if real.contains(&Tier::Full) {
+    } else if real.contains(&Tier::Full) || real.contains(&Tier::Pods) {
         "Real program in the full tier"
     } else if stand_in.iter().any(|tier| *tier != Tier::Artifacts) {
         "Stand-in"
@@ -144,7 +144,7 @@ fn render_row(row: &Row, drills: &[Drill]) -> Result<String> {
 fn render_tests(tests: &[String], tiers: &[Tier]) -> String {
     let render = |(test, tier): (&String, &Tier)| match tier {
         Tier::Quick => format!("`{test}` (CI)"),
-        Tier::Full => format!("`{test}` (full)"),
+        Tier::Full | Tier::Pods => format!("`{test}` (full)"),
         Tier::Artifacts => format!("`{test}` (optional)"),
     };
     tests.iter().zip(tiers).map(render).collect::<Vec<_>>().join(", ")
