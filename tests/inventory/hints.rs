@@ -115,7 +115,7 @@ fn messages_name_the_cause() {
     cluster.toml:29:1: error[HAC-E010]: unknown key `mode` in [timescaledb]
       remove the line: [timescaledb] is always a separate server
     cluster.toml:29:1: error[HAC-E010]: unknown key `maxmemory` in [timescaledb]
-      valid keys: enabled, hosts, version, port, database, owner, password, metrics_port, parameters
+      valid keys: enabled, hosts, version, port, database, owner, password, tls_san, metrics_port, parameters
     cluster.toml:29:2: error[HAC-E010]: unknown table `postgresql`
       move its keys to [postgres] and remove this header
     cluster.toml:2:26: error[HAC-E017]: "w101" is not the code of a warning

@@ -100,7 +100,7 @@ pub const MATRIX: [FaultCase; 58] = [
     case(
         "F86",
         "age: wrong key, tampered file, open key: refused",
-        Test("what_cannot_be_read_is_told_apart"),
+        Test("unreadable_secrets_files_have_distinct_errors"),
     ),
 ];
 

@@ -88,6 +88,9 @@ async fn each_change_has_a_reason_and_shows_no_secret() {
           +via 10.0.0.2
           +password (patroni.rest)
 
+    Impact on the cluster:
+      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
+
     playbook base comes from playbooks/base.toml.
 
     Plan: 1 to add, 4 to change, 0 to remove. 1 known after apply. (0.4 s, 2 nodes)
@@ -110,6 +113,9 @@ async fn unreachable_host_defers_only_its_own_steps() {
     ! n2 is unreachable: 4 steps deferred
         n2: the connection was lost while a script was running: its outcome is unknown, so check the state of the host
         cluster.toml:14: address = "10.0.0.12"
+
+    Impact on the cluster:
+      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
 
     playbook base comes from playbooks/base.toml.
 
@@ -141,6 +147,9 @@ async fn a_selection_is_counted_and_the_rest_is_deferred() {
     base: what every host has
       + package:curl, on n1 (drift: changed outside hacluster)
           installed = yes
+
+    Impact on the cluster:
+      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
 
     Deferred (not selected):
       n1/command:guarded (not selected with --target)

@@ -30,6 +30,9 @@ async fn short_plan_groups_hosts_with_the_same_changes() {
     base       n2     router restarts  ~ file:/etc/route
     base       n1     router restarts  1 to add, 2 to change, 1 known after apply
 
+    Impact on the cluster:
+      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
+
     Plan: 1 to add, 4 to change, 0 to remove. 1 known after apply. (0.4 s, 2 nodes)
     ");
     let (_, with_unreachable) =
@@ -40,6 +43,9 @@ async fn short_plan_groups_hosts_with_the_same_changes() {
     base       n1     router restarts  1 to add, 2 to change, 1 known after apply
 
     ! n2 is unreachable
+
+    Impact on the cluster:
+      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
 
     Plan: 1 to add, 2 to change, 0 to remove. 1 known after apply. (0.4 s, 1 node)
     ");

@@ -82,6 +82,7 @@ fn unformed_cluster_is_unhealthy() {
 
     K3s servers     0 of 3 alive: the cluster is not bootstrapped yet
     K3s API VIP     192.168.15.99 on no node
+    down            k3s, vip.kubernetes
 
     kube: unhealthy
       K3s etcd is not bootstrapped

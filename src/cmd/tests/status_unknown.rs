@@ -109,6 +109,7 @@ fn leader_that_peers_cannot_reach_is_unhealthy() {
     etcd quorum     2 of 3 alive: one more failure stops writes
     Patroni leader  n1 8 s ago: not responding, but its leader lock has not expired yet
     VIP             10.0.0.200 on no node (reported by n2)
+    down            postgres, vip.database
 
     ! n1 is unreachable
         no route

@@ -81,7 +81,7 @@ async fn a_member_that_does_not_start_gets_its_old_settings_back() {
     assert_eq!((connections(&state.config), &state.config["hacluster"]), (&json!("100"), &Value::Null));
     drop(state);
     assert!(lab.has_note(
-        "cluster/patroni_config:settings was rolled back because not all members were healthy with it"
+        "cluster/patroni_config:settings was rolled back because not all members were healthy with the change"
     ));
 }
 

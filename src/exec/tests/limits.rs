@@ -19,15 +19,9 @@ fn parallelism_limits_are_never_exceeded() {
             assert_eq!(
                 sim.outcomes.len(),
                 cluster.resources.len(),
-                "a limit must hold nothing back for good"
+                "a limit must not block a step forever"
             );
-            let packages = |work: &&Work| {
-                let limited = |step: &usize| cluster.resources[*step].limit.is_some();
-                super::simulation::steps_of(work).iter().any(limited)
-            };
-            peak = peak.max(
-                sim.log.iter().take_while(|work| matches!(work, Work::Batch { .. })).filter(packages).count(),
-            );
+            peak = peak.max(sim.peak_limited);
         }
         peak
     };

@@ -159,7 +159,7 @@ fn the_labs_cluster_is_formed_from_fresh_hosts() {
     // Five resources have no change: a new etcd has no departed member to remove, and a server that
     // never started needs no restart.
     assert_eq!(counts.iter().sum::<usize>(), cluster.resources.len() - 5, "{counts:?}");
-    assert_eq!((counts[2], counts[3]), (0, 16), "{counts:?}");
+    assert_eq!((counts[2], counts[3]), (0, 20), "{counts:?}");
     assert_eq!(
         first.effects,
         [

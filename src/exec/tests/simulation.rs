@@ -45,6 +45,8 @@ pub(super) struct Simulation<'a> {
     pub(super) failing_gate: Option<GroupId>,
     /// The vote tracker, in tests that check quorum.
     pub(super) votes: Option<VoteTracker>,
+    /// The highest number of scripts with a limited step that ran at the same time.
+    pub(super) peak_limited: usize,
     running: Vec<Work>,
 }
 
@@ -84,6 +86,7 @@ impl<'a> Simulation<'a> {
             failing_steps: BTreeSet::new(),
             failing_gate: None,
             votes: None,
+            peak_limited: 0,
             running: Vec::new(),
         }
     }
@@ -100,6 +103,9 @@ impl<'a> Simulation<'a> {
                 self.log.push(work.clone());
                 self.running.push(work);
             }
+            let is_limited = |step: &usize| self.cluster.resources[*step].limit.is_some();
+            let limited = self.running.iter().filter(|work| steps_of(work).iter().any(is_limited)).count();
+            self.peak_limited = self.peak_limited.max(limited);
             if self.running.is_empty() {
                 break;
             }
