@@ -228,7 +228,8 @@ fn the_engine_reaches_products_only_through_the_registry() {
     }
 }
 
-/// The engine calls a product's resource kind through `ResourceKind` and never matches on its variant.
+/// The engine must use product-specific resource kinds, such as K3s's `Kind::Manifest`, only through
+/// `ResourceKind`, and never match on their enum variants.
 #[test]
 fn the_engine_names_no_resource_kind_of_a_product() {
     let registry = include_str!("../src/registry/kinds.rs");

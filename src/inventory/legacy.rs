@@ -80,7 +80,8 @@ pub(super) struct Legacy {
 }
 
 impl Legacy {
-    /// Translates `document` in place. The settings in `skipped` are disabled as well.
+    /// Rewrites an inventory from an earlier release to the current format, in place. Also disables the
+    /// settings listed in `skipped`.
     pub(super) fn translate(
         document: &mut DeTable<'_>,
         source: &Arc<Source>,

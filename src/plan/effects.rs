@@ -94,7 +94,7 @@ fn describe_group_steps(
     if !group.is_formed(view) {
         let how = match group.formation() {
             Formation::Together => "together, followed by one health check",
-            Formation::SeedFirst => "with the preferred member, followed by the others",
+            Formation::SeedFirst => "in order: the preferred member first, then the others",
             Formation::Sequential => "one at a time",
         };
         return format!("{name} is bootstrapped: its members start {how}");

@@ -12,6 +12,7 @@ pub(super) fn display_field_name(name: &str) -> &str {
         EFFECTIVE_SETTINGS_FIELD => "effective settings",
         FILES_READ_FIELD => "loaded files",
         "files of others" => "unmanaged overrides",
+        "roles with power that nobody declared" => "roles with undeclared privileges",
         other => other,
     }
 }
@@ -34,6 +35,7 @@ pub(super) fn display_clause(clause: &str) -> String {
         (" in force ", " in effect "),
         (" in force, ", " in effect, "),
         (" files of others ", " unmanaged overrides "),
+        (" roles with power that nobody declared ", " roles with undeclared privileges "),
     ];
     let translate = |text: String, (stored, shown)| text.replace::<&str>(stored, shown);
     terms.into_iter().fold(format!(" {clause} "), translate).trim().to_owned()

@@ -63,7 +63,8 @@ pub(super) fn wrap_lines(text: &str, width: usize, can_split_words: bool) -> Str
 
 fn protect_commands(line: &str) -> String {
     let mut parts: Vec<String> = line.split('`').map(str::to_owned).collect();
-    // Skip the last part, because it is outside backticks or follows a backtick that is never closed.
+    // The parts at odd indexes are between backticks. The last part never counts, because no backtick
+    // closes it.
     for command in parts.iter_mut().rev().skip(1).rev().skip(1).step_by(2) {
         *command = command.replace(' ', PROTECTED_SPACE);
     }

@@ -74,7 +74,7 @@ pub(super) async fn connect(
         Err(HandshakeError::Ssh(russh::Error::NoCommonAlgo { kind: AlgorithmKind::Key, theirs, .. }))
             if !pins.is_empty() =>
         {
-            let presented = format!("no key of that type, only {}", theirs.join(", "));
+            let presented = format!("no key of the pinned type (it offers only {})", theirs.join(", "));
             Err(guard.changed_key_error(&pins[0], presented, "/etc/ssh/ssh_host_ed25519_key.pub".to_owned()))
         }
         Err(HandshakeError::Ssh(error)) => Err(unreachable_error(target, &describe_error(&error))),

@@ -1,4 +1,5 @@
-//! The `gone` table of a resource case, which marks the case's resource as orphaned.
+//! Parses the `gone` table in a test case's TOML file. The table marks the resource under test as
+//! orphaned: applied earlier, but no longer declared.
 
 use hacluster::resource::{Kind, Orphan, OrphanAction};
 use serde::Deserialize;

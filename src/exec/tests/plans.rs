@@ -164,7 +164,7 @@ fn the_labs_cluster_is_formed_from_fresh_hosts() {
         first.effects,
         [
             "etcd is bootstrapped: its members start together, followed by one health check",
-            "patroni is bootstrapped: its members start with the preferred member, followed by the others"
+            "patroni is bootstrapped: its members start in order: the preferred member first, then the others"
         ]
     );
 }

@@ -9,10 +9,10 @@ use crate::problem::Problem;
 const RESERVED: &[(&str, &str)] = &[
     ("localhost", "it refers to the local machine"),
     ("all", "it selects every node on the command line"),
-    ("any", "playbooks use it to run a step on any one node"),
-    ("first", "playbooks use it to run a step on the first node"),
-    ("leader", "playbooks use it to run a step on the leader"),
-    ("cluster", "cluster-wide resources are listed under that name"),
+    ("any", "playbooks use this name to run a step on any one node"),
+    ("first", "playbooks use this name to run a step on the first node"),
+    ("leader", "playbooks use this name to run a step on the leader"),
+    ("cluster", "the ids of cluster-wide resources start with `cluster/`"),
     ("control", "it refers to the machine that runs hacluster"),
 ];
 

@@ -215,8 +215,8 @@ fn fill_journal_disk(stage: &mut Stage) -> Result<String> {
     ensure_lock_status(stage, "free")?;
     let (steps_until_full, journal_text) = {
         let mount = StateDirMount::new(stage, "64k")?;
-        // Directories use no pages on a tmpfs, so the free page holds the journal's first few
-        // steps.
+        // Leave one 4 KiB page free, so that the journal runs out of space after a few steps.
+        // Creating its directories takes no space on a tmpfs.
         mount.fill_leaving(1)?;
         expect_journal_write_failure(stage)?;
         (count_started_steps(stage)?, read_all_journals(stage)?)

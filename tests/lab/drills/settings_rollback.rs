@@ -44,7 +44,7 @@ struct FatalSetting {
     lines: &'static str,
     /// The error from the service that `apply` must show.
     error_message: &'static str,
-    /// The number of members that are restarted with the setting.
+    /// The number of members that `apply` is expected to restart before it detects the bad setting.
     restarted_members: usize,
 }
 
