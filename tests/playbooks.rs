@@ -149,6 +149,8 @@ impl Cluster {
 pub(crate) fn inventory_with_every_component() -> String {
     let mut inventory = key_effects::base_inventory();
     inventory["ssh"].as_table_mut().unwrap().retain(|key, _| !["key", "known_hosts"].contains(&key));
+    // A registry password is a secret that the user must enter first.
+    inventory["k3s"].as_table_mut().unwrap().remove("registry");
     inventory.to_string()
 }
 

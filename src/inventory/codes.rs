@@ -165,7 +165,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W107", "Redis is persistent, but its eviction policy discards data when memory is full."),
     ("HAC-W108", "`vip.ingress` has no effect without [ingress], [metallb] or [dns]."),
     ("HAC-W109", "`vip.kubernetes` has no effect without [k3s]."),
-    ("HAC-W110", "`dataset` and `snapshot_retention_days` in [truenas] have no effect without `runs_on`."),
+    ("HAC-W110", "`dataset` in [truenas] has no effect without `runs_on`."),
     ("HAC-W111", "`nosync` has no effect on a node without PostgreSQL, or without synchronous replication."),
     (
         "HAC-W112",
@@ -181,6 +181,7 @@ const CODES: &[(&str, &str)] = &[
         "HAC-W116",
         "A data directory is directly below /home. If it is a user's home directory, its owner and mode will change.",
     ),
+    ("HAC-W139", "`snapshot_retention_days` in [truenas] has no effect without `runs_on`."),
     ("HAC-W137", "The SFTP repository on TrueNAS is not on a pool, whose paths start with /mnt."),
     (
         "HAC-E120",

@@ -48,11 +48,11 @@ fn a_learner_whose_join_was_interrupted_is_promoted_without_rejoining() {
 }
 
 #[test]
-fn only_the_etcd_certificate_has_a_common_name() {
+fn only_certificates_for_etcd_have_a_common_name() {
     let cluster = Cluster::lab();
     for resource in &cluster.resources {
         if let Kind::Certificate(certificate) = &resource.kind {
-            let etcd = certificate.cert.ends_with("/etcd.crt");
+            let etcd = ["/etcd.crt", "/etcdctl.crt"].iter().any(|name| certificate.cert.ends_with(name));
             assert_eq!(certificate.common_name.is_some(), etcd, "{}", resource.id);
         }
     }

@@ -90,7 +90,10 @@ fn truenas_itself_is_left_alone() {
     let address = "address      = \"192.168.15.50\"";
     let cluster = lab_with(address, "address = \"192.168.15.51\"\nruns_on = \"192.168.15.50\"");
     let of = |host: &str| cluster.resources.iter().filter(|r| r.id.starts_with(host)).count();
-    assert!(of("nas/") > 40 && (5..10).contains(&of("truenas/")), "{} {}", of("nas/"), of("truenas/"));
+    assert!(of("nas/") > 40 && of("truenas/") >= 5, "{} {}", of("nas/"), of("truenas/"));
+    for resource in cluster.resources.iter().filter(|r| r.id.starts_with("truenas/")) {
+        assert_eq!(&*resource.playbook, "truenas", "{}", resource.id);
+    }
     assert!(!rules(&cluster, "node1").contains("192.168.15.50"));
 }
 

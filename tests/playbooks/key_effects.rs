@@ -171,8 +171,9 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 8] = [
+const SECRET_NAMES: [&str; 9] = [
     "redis",
+    "registry",
     "redis-admin",
     "timescaledb-password",
     "cloudflare-tunnel",

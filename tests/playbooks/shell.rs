@@ -51,9 +51,8 @@ fn shellcheck_finds_nothing() {
     check.args(["-s", "sh", "-f", "gcc", "-S", "style"]);
     for (at, text) in texts.iter().enumerate() {
         let path = dir.path().join(format!("{at}.sh"));
-        // Wrap fragments in a subshell, because `shellcheck` takes a leading `!` for a broken
-        // shebang.
-        let text = if text.starts_with("#!") { text.clone() } else { format!("(\n{text}\n)\n") };
+        // Wrap fragments in braces, because `shellcheck` takes a leading `!` for a broken shebang.
+        let text = if text.starts_with("#!") { text.clone() } else { format!("{{\n{text}\n}}\n") };
         fs::write(&path, text).unwrap();
         check.arg(path);
     }

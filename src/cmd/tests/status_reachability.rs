@@ -90,7 +90,9 @@ fn running_services_are_tested_at_the_node_address_and_the_vip() {
 
 #[test]
 fn only_reachable_and_admitted_nodes_take_part() {
-    let workspace = workspace_with("allow = [\"10.0.0.12/32\"]\n[[postgres.user]]\nname = \"app\"\n[firewall]\n[pgbouncer]\n");
+    let workspace = workspace_with(
+        "allow = [\"10.0.0.12/32\"]\n[[postgres.user]]\nname = \"app\"\n[firewall]\n[pgbouncer]\n",
+    );
     let pool = running(&workspace, "0.0.0.0:6432", |_, _| ());
     assert_eq!(
         connections(&workspace, &pool),

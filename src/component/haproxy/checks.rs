@@ -48,7 +48,8 @@ fn describe_bypass(
         "cert" => !covers_proxies,
         _ => {
             let gains_access = !is_for_everyone && !inventory.postgres.allow.iter().any(is_within);
-            return gains_access.then(|| format!("clients in {network} can connect as other users or to other databases"));
+            return gains_access
+                .then(|| format!("clients in {network} can connect as other users or to other databases"));
         }
     };
     is_bypassed.then(|| format!("{network} can log in with a password"))

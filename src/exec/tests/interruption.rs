@@ -78,7 +78,8 @@ async fn step_fails_if_its_verification_probe_is_lost() {
     assert_eq!(summary.failed.len(), 3, "{summary:?}");
     for (id, why) in &summary.failed {
         assert!(
-            id.starts_with("n1/file:") && why.starts_with("the change was applied, but the result could not be verified"),
+            id.starts_with("n1/file:")
+                && why.starts_with("the change was applied, but the result could not be verified"),
             "{why}"
         );
     }

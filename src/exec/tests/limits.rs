@@ -16,11 +16,7 @@ fn parallelism_limits_are_never_exceeded() {
             let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed);
             sim.schedule = sim.schedule.with_parallelism(parallelism.clone());
             let sim = sim.run();
-            assert_eq!(
-                sim.outcomes.len(),
-                cluster.resources.len(),
-                "a limit must not block a step forever"
-            );
+            assert_eq!(sim.outcomes.len(), cluster.resources.len(), "a limit must not block a step forever");
             peak = peak.max(sim.peak_limited);
         }
         peak

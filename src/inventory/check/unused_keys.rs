@@ -38,7 +38,7 @@ const UNUSED_KEYS: &[UnusedKey] = &[
     ),
     (
         "truenas.snapshot_retention_days",
-        "HAC-W110",
+        "HAC-W139",
         |i| i.truenas.enabled.on() && i.truenas.runs_on.is_none(),
         "`truenas.snapshot_retention_days` has no effect because hacluster does not manage TrueNAS without `runs_on`",
         "add runs_on with the address of TrueNAS, or remove the line",
