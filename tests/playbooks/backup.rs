@@ -349,3 +349,13 @@ fn only_uploads_to_r2_skip_the_head_request() {
     assert!(rclone_conf("endpoint = '0a1b.r2.cloudflarestorage.com'").contains("\nno_head = true\n"));
     assert!(!rclone_conf("endpoint = 's3.example.org'").contains("no_head"));
 }
+
+/// pgBackRest's server does not start without a `tls-server-auth` line.
+#[test]
+fn a_single_node_that_holds_its_own_repository_authorizes_itself() {
+    let text = "[cluster]\nname = \"one\"\nha = false\n[network]\nsubnet = \"10.0.0.0/24\"\n[postgres]\n\
+                [backup]\nhost = \"n1\"\n[[node]]\nname = \"n1\"\naddress = \"10.0.0.1\"\n";
+    let cluster = Cluster::from_inventory(hacluster::inventory::parse("one.toml", text.as_bytes()).unwrap());
+    let conf = cluster.file_text(&format!("n1/{CONF}"));
+    assert!(conf.contains("\ntls-server-auth=n1=one\n"), "{conf}");
+}
