@@ -72,7 +72,7 @@ const FAULTS: [BackupFault; 5] = [
         inject: "mv /usr/bin/date /usr/bin/date.real
             printf '#!/bin/sh\\nexec /usr/bin/date.real -d \"+2 days\" \"$@\"\\n' >/usr/bin/date; chmod 755 /usr/bin/date",
         undo: "mv /usr/bin/date.real /usr/bin/date",
-        expected: &[(EXPIRE, 1, "the clocks of this host and node1 are 1728")],
+        expected: &[(EXPIRE, 1, "the clocks of this node and node1 are 1728")],
     },
 ];
 
