@@ -4,27 +4,26 @@ use std::collections::BTreeMap;
 
 use super::TestModel;
 use super::simulation::{Simulation, all_changing_tasks};
-use crate::exec::schedule::task::{Parallelism, Work};
+use crate::exec::schedule::task::Parallelism;
 
 /// The simulation asserts the limits whenever work starts.
 #[test]
 fn parallelism_limits_are_never_exceeded() {
     let cluster = TestModel::lab();
-    let max_concurrent = |parallelism: &Parallelism| {
-        let mut peak = 0;
-        for seed in 1..8 {
-            let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed);
-            sim.schedule = sim.schedule.with_parallelism(parallelism.clone());
-            let sim = sim.run();
-            assert_eq!(sim.outcomes.len(), cluster.resources.len(), "a limit must not block a step forever");
-            peak = peak.max(sim.peak_limited);
-        }
-        peak
+    let peak = |parallelism: Parallelism, seed: u64| {
+        let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed);
+        sim.schedule = sim.schedule.with_parallelism(parallelism);
+        let sim = sim.run();
+        assert_eq!(sim.outcomes.len(), cluster.resources.len(), "a limit must not block a step forever");
+        sim.peak_limited
     };
     for (hosts, packages) in [(1, 64), (2, 64), (64, 1), (3, 2), (64, 64)] {
-        max_concurrent(&Parallelism { hosts, named: [("packages".to_owned(), packages)].into() });
+        for seed in 1..8 {
+            peak(Parallelism { hosts, named: [("packages".to_owned(), packages)].into() }, seed);
+        }
     }
-    assert_eq!(max_concurrent(&Parallelism::default()), 4);
+    // Work ends in random order, so only some runs have all hosts installing packages at once.
+    assert!((1..200).any(|seed| peak(Parallelism::default(), seed) == 4));
 }
 
 #[test]

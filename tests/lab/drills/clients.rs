@@ -141,7 +141,9 @@ fn check_access_rules(stage: &mut Stage) -> Result {
 fn check_detached_replica(stage: &mut Stage) -> Result {
     let leader = stage.cluster()?.leader("node1")?;
     let replica = NODES.into_iter().find(|node| *node != leader).ok_or("there is no replica")?;
-    let reads = stage.sql_as("app", "app", "postgres-app")?.through("node1", 5001);
+    // The rule below also blocks the replica's own HAProxy.
+    let proxy = NODES.into_iter().find(|node| *node != replica).ok_or("there is no other node")?;
+    let reads = stage.sql_as("app", "app", "postgres-app")?.through(proxy, 5001);
     let wait_until_used = |is_expected: bool| {
         wait_for(&format!("reads from {replica}: {is_expected}"), seconds(40), seconds(1), || {
             let servers =
