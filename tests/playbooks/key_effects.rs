@@ -171,7 +171,9 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 9] = [
+const SECRET_NAMES: [&str; 11] = [
+    "postgres-app",
+    "postgres-other",
     "redis",
     "registry",
     "redis-admin",
@@ -187,7 +189,7 @@ const SECRET_NAMES: [&str; 9] = [
 fn every_key_has_an_effect() {
     let base = base_inventory();
     let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
-    // Generate these secrets once, because manifests contain a digest of them.
+    // Generate these secrets once, because manifests and verifiers are derived from them.
     let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(&SECRET_NAMES);
     let cluster =
         || RenderedEffects::parse_cluster(&base.to_string(), &secrets).unwrap_or_else(|why| panic!("{why}"));
