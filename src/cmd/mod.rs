@@ -127,9 +127,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Switchover(args) => leader::switchover_command(ui, globals, args),
         Command::Restart(args) => leader::run(ui, globals, leader::LeaderAction::Restart(&args.name)),
         Command::Reinit(args) => leader::reinit_command(ui, globals, args),
-        Command::Maintenance(command) => {
-            leader::run(ui, globals, leader::LeaderAction::Maintenance(*command))
-        }
+        Command::Maintenance(mode) => leader::run(ui, globals, leader::LeaderAction::Maintenance(*mode)),
         Command::Drill(args) => drill::run(ui, globals, args),
         Command::K3sSnapshot(command) => k3s_snapshot::run(ui, globals, command),
         Command::Exec(args) => exec::run(ui, globals, args),

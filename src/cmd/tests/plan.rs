@@ -18,6 +18,9 @@ use crate::report::plan::PlanReport;
 use crate::report::ui::OutputStyle;
 use crate::transport::Prober;
 
+/// The probe section of a simulated package installation that removes nothing.
+const APT_SIMULATION: (&str, &str) = ("asks", "NONCE item 0\nInst curl\nNONCE done 0");
+
 fn with_diff() -> SnapshotOptions {
     SnapshotOptions { diff: true, ..SnapshotOptions::default() }
 }
@@ -56,6 +59,7 @@ async fn each_change_has_a_reason_and_shows_no_secret() {
     let edited = [
         ("paths", "regular file|0600|root|root|/etc/route"),
         ("packages", ""),
+        APT_SIMULATION,
         ("hashes", &*format!("{}  /etc/route", "0".repeat(64))),
         ("contents", "NONCE item 0\nvia 10.0.0.1\npassword older\u{1b}[2J\nNONCE done 0"),
     ];
@@ -87,9 +91,6 @@ async fn each_change_has_a_reason_and_shows_no_secret() {
           \ No newline at end of file
           +via 10.0.0.2
           +password (patroni.rest)
-
-    Impact on the cluster:
-      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
 
     playbook base comes from playbooks/base.toml.
 
@@ -127,8 +128,9 @@ async fn unreachable_host_defers_only_its_own_steps() {
 async fn a_selection_is_counted_and_the_rest_is_deferred() {
     let project = TestProject::new().with_secrets();
     let mut workspace = project.workspace();
-    let bare =
-        |name: &str| fake_host_with(&converged_sections(&project.workspace(), name), &[("packages", "")]);
+    let bare = |name: &str| {
+        fake_host_with(&converged_sections(&project.workspace(), name), &[("packages", ""), APT_SIMULATION])
+    };
     let hosts = fake_probers(&[("n1", bare("n1")), ("n2", bare("n2"))]);
     let mut plan_selection = async |target: &str, on: &str, verbose: bool| {
         let words = |word: &str| vec![word.to_owned()];
@@ -147,9 +149,6 @@ async fn a_selection_is_counted_and_the_rest_is_deferred() {
     base: what every host has
       + package:curl, on n1 (drift: changed outside hacluster)
           installed = yes
-
-    Impact on the cluster:
-      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
 
     Deferred (not selected):
       n1/command:guarded (not selected with --target)
