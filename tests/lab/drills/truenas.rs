@@ -54,6 +54,8 @@ fn copy_to_host(stage: &Stage, host: &str, files: &[&Path]) -> Result {
 }
 
 fn check_truenas_member(stage: &mut Stage) -> Result<String> {
+    // The hosts' disks are in memory, so Docker and its image count against the memory limit.
+    stage.lab.run(seconds(30), &["memory", "4096"])?;
     stage.lab.run(seconds(600), &["packages", "docker.io", "docker-cli", "docker-compose"])?;
     copy_to_host(stage, "nas", &[&repository_root().join("tests/lab/truenas/midclt")])?;
     let setup = stage.lab.command(seconds(180), &["sh", "nas", "bash", "-s"]).stdin(EMULATE_TRUENAS);
