@@ -31,7 +31,7 @@ load_server() {
     for job in "${jobs[@]}"; do wait "$job"; done
 }
 
-used_mib() { awk '/^total_(rss|shmem) / { sum += $2 } END { print int(sum / 1048576) }' "/sys/fs/cgroup/memory$1/memory.stat"; }
+used_mib() { awk '/^total_(rss|shmem) / { sum += $2 } END { print int(sum / 1048576) }' /sys/fs/cgroup/memory/memory.stat; }
 
 withheld=$(grep -oP 'system-reserved=memory=\K\d+' /etc/rancher/k3s/config.yaml)
 for_pods=$((4096 - withheld))
@@ -41,12 +41,12 @@ load_server 5432 30 40 >&2 & cluster=$!
 load_server 5433 10 10 >&2 & timescaledb=$!
 peak=0
 while kill -0 "$cluster" 2>/dev/null; do
-    used=$(used_mib '')
+    used=$(used_mib)
     peak=$((used > peak ? used : peak))
     sleep 1
 done
 wait "$cluster"
 wait "$timescaledb"
-in_pods=$(used_mib "/$(basename /sys/fs/cgroup/memory/kubepods*)")
-((in_pods >= for_pods)) || { echo "pods hold only $in_pods of $for_pods MiB" >&2; exit 1; }
+in_pods=$(ps -eo rss=,args= | awk '$2 == "busybox" && $3 == "dd" { sum += $1 } END { print int(sum / 1024) }')
+((in_pods >= for_pods)) || { echo "pods hold only $in_pods of $for_pods MiB" && kubectl logs ballast && exit 1; } >&2
 echo "peak $peak MiB, with $in_pods MiB in pods"
