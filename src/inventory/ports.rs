@@ -95,7 +95,7 @@ impl AllowedClients {
                 let rules = tables.postgres.hba.iter().filter(|rule| &*rule.method != "reject");
                 rules.filter_map(|rule| rule.address).chain(tables.postgres.allow.clone()).collect()
             }
-            Self::Lan => tables.near(),
+            Self::Lan => tables.local_networks(),
             Self::Pods => vec![tables.k3s.pod_cidr],
         }
     }

@@ -14,7 +14,8 @@ use super::fields::Fields;
 use super::port_map::{Number, PortRule};
 use super::reader::Reader;
 use super::table::Table as _;
-use crate::registry::defaults::resolve;
+use super::value::address::Cidr;
+use crate::registry::defaults::{admit_containers, container_network, resolve};
 use crate::registry::tables::BuiltIn;
 
 /// All tables of an inventory. Dereferences to the built-in tables, as in `tables.postgres.port`.
@@ -59,7 +60,13 @@ impl Tables {
             .components()
             .map(|component| (component.name, component.read(table.get(component.name), &known, reader)));
         let declared = declared.collect();
+        admit_containers(&mut built_in, &declared, &reader.spans);
         Self { built_in, declared, catalog }
+    }
+
+    /// Returns the networks that local clients connect from: the LANs, the pods and the containers.
+    pub(crate) fn local_networks(&self) -> Vec<Cidr> {
+        self.near().into_iter().chain(container_network(&self.declared)).collect()
     }
 
     /// Returns the table of `component`, with defaults filled in.

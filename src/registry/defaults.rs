@@ -1,7 +1,10 @@
 //! The inventory defaults that depend on another key. These defaults are resolved before
 //! validation.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+
+use serde_json::Value as Json;
 
 use super::tables::BuiltIn;
 use crate::component::postgres::config::objects::default_password_name;
@@ -31,6 +34,21 @@ pub(crate) fn resolve(tables: &mut BuiltIn, spans: &Spans) {
     resolve_edge(tables);
     if let (false, Some(region)) = (spans.contains_key("s3.region"), tables.s3.aws_region()) {
         tables.s3.region = region;
+    }
+}
+
+/// Returns the network of Docker's containers, if `[docker]` is enabled.
+pub(crate) fn container_network(declared: &BTreeMap<&str, Json>) -> Option<Cidr> {
+    let docker = declared.get("docker").filter(|docker| docker["enabled"] == true)?;
+    let (address, prefix) = docker["subnet"].as_str()?.split_once('/')?;
+    Some(Cidr::new(address.parse().ok()?, prefix.parse().ok()?))
+}
+
+/// Adds the container network to the default of `postgres.allow`, because a container connects to
+/// its own node from its container address.
+pub(crate) fn admit_containers(tables: &mut BuiltIn, declared: &BTreeMap<&str, Json>, spans: &Spans) {
+    if !spans.contains_key("postgres.allow") {
+        tables.postgres.allow.extend(container_network(declared));
     }
 }
 

@@ -18,6 +18,7 @@ limits = { hosts = 4 }
 packages = { versions = { chrony = "4.6" } }
 pgbouncer = { enabled = true }
 haproxy = { enabled = true }
+docker = { enabled = true }
 k3s = { enabled = true, registry = [{ host = "ghcr.io", username = "you", password = "secret://registry" }] }
 metallb = { enabled = true }
 ingress = { enabled = true }

@@ -9,9 +9,10 @@ use serde_json::Value as Json;
 use crate::inventory::reader::{Node, Reader};
 use crate::inventory::time_count::{Days, Milliseconds, Seconds};
 use crate::inventory::value::address::{AddressRange, Cidr};
+use crate::inventory::value::certificates::Certificates;
 use crate::inventory::value::choice::{Period, Scalar};
 use crate::inventory::value::invalid::InvalidValue;
-use crate::inventory::value::service_names::{data_key, record_name, variable};
+use crate::inventory::value::service_names::{data_key, record_name, registry_host, variable};
 use crate::inventory::value::text::{
     Bucket, Calendar, DnsName, Email, Endpoint, HostPath, Image, Name, Quantity, Release, SecretName, Size,
     Text, Url, User, Word,
@@ -84,6 +85,7 @@ pub(super) const TYPES: &[Type] = &[
     named::<Url>("url"),
     named::<Image>("image"),
     named::<Quantity>("quantity"),
+    named::<Certificates>("certificates"),
     named::<Scalar>(PARAMETER),
     named::<SecretName>(SECRET),
     named::<SecretName>(GIVEN_SECRET),
@@ -94,7 +96,7 @@ pub(super) type KeyCheck = fn(&str) -> Result<(), InvalidValue>;
 
 /// The types that the keys of a table can have.
 pub(super) const KEY_TYPES: &[(&str, KeyCheck)] =
-    &[("dns_name", record_name), ("variable", variable), ("data_key", data_key)];
+    &[("dns_name", record_name), ("variable", variable), ("data_key", data_key), ("registry", registry_host)];
 
 /// The value of a PostgreSQL parameter, in a table whose keys are the parameter names.
 pub(super) const PARAMETER: &str = "parameter";

@@ -14,7 +14,7 @@ make_carrier() {
     root=$(root_of "$1")
     dir=$(containers_of "$1")
     [[ -d /sys/fs/cgroup/memory ]] || die "hosts carry containers only where this machine has control groups of version 1"
-    mkdir -p "$dir"/{kubelet,rancher/k3s/agent/etc/containerd/config-v3.toml.d}
+    mkdir -p "$dir"/{docker,kubelet,rancher/k3s/agent/etc/containerd/config-v3.toml.d}
     install -m 0755 "$LAB/lib/carry-containers" "$root/usr/local/sbin/"
     install -m 0644 "$LAB/lib/carry-containers.service" "$root/etc/systemd/system/"
     systemctl --root="$root" --quiet enable carry-containers.service
@@ -29,7 +29,7 @@ carrier_options() {
     dir=$(containers_of "$1")
     printf '%s\n' --system-call-filter='@keyring bpf' --bind=/dev/kmsg \
         --bind="$dir/rancher:/var/lib/rancher" --bind="$dir/kubelet:/var/lib/kubelet" \
-        SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1
+        --bind="$dir/docker:/var/lib/docker" SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1
 }
 
 # Moves the calling process into NS/HOST below its current cgroup in each v1 hierarchy, so that the
