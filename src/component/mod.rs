@@ -11,6 +11,7 @@
 //! modules it may import. The architecture test enforces this.
 
 pub mod cloudflare;
+pub(crate) mod docker;
 pub mod etcd;
 pub(crate) mod haproxy;
 pub(crate) mod host_agent;

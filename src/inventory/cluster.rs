@@ -17,6 +17,8 @@ use super::value::text::{
 choice! {
     /// The policy for SSH host keys that are not in a known-hosts file.
     HostKeys: "\"strict\" or \"accept-new\"" { Strict = "strict", AcceptNew = "accept-new" }
+    /// A version of the TLS protocol.
+    TlsVersion: "\"1.2\" or \"1.3\"" { Tls12 = "1.2", Tls13 = "1.3" }
 }
 
 table! {
@@ -30,6 +32,8 @@ table! {
         ha: bool = true;
         /// time zone of all nodes and of PostgreSQL; left unchanged by default
         timezone: Option<TimeZone>;
+        /// oldest TLS version that services accept, if they have such a setting
+        min_tls_version: TlsVersion = TlsVersion::Tls12;
         /// codes of reviewed warnings to suppress, such as "HAC-W101"
         acknowledged_warnings: Vec<Word>;
     }

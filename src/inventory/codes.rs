@@ -45,7 +45,10 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E025", "A VIP or MetalLB pool overlaps the DHCP range."),
     ("HAC-W025", "A node's address is in the DHCP range. This is safe only with a DHCP reservation."),
     ("HAC-E027", "No MetalLB pool contains the ingress VIP, so the VIP would not be announced."),
-    ("HAC-E028", "Two of the pod, service and LAN networks overlap, so traffic would be misrouted."),
+    (
+        "HAC-E028",
+        "Two of the pod, service, container and LAN networks overlap, so traffic would be misrouted.",
+    ),
     (
         "HAC-E029",
         "A value is not a usable IPv4 address or network. Host names are rejected because they do not resolve during a DNS outage.",
@@ -157,8 +160,9 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E066", "A service that does not run as root is configured with a privileged port (below 1024)."),
     (
         "HAC-E064",
-        "The firewall configuration would allow all traffic or lock hacluster out, or a rule applies to no node.",
+        "The firewall configuration would allow all traffic or lock hacluster out, or a rule applies to no node or port.",
     ),
+    ("HAC-E264", "A service parameter competes with `cluster.min_tls_version`."),
     ("HAC-W064", "A firewall rule is redundant because the port is already open."),
     ("HAC-W101", "The backup repository is on a database node, so losing that node loses both."),
     ("HAC-W102", "An app has one replica, so it is down for a minute or more if its node fails."),

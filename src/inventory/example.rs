@@ -19,7 +19,7 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         "failover_priority" => "100",
         "connection_limit" => "10",
         "port" => {
-            if table == "firewall.allow" {
+            if table.starts_with("firewall.") {
                 "443"
             } else {
                 "22"

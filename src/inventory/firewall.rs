@@ -4,7 +4,7 @@ use super::table::table;
 use super::value::Switch;
 use super::value::address::Cidr;
 use super::value::choice::choice;
-use super::value::text::Name;
+use super::value::text::{Name, Word};
 
 choice! {
     /// The transport protocol of a port.
@@ -22,6 +22,8 @@ table! {
         trust: Vec<Cidr>;
         /// additional ports to open
         allow: Vec<FirewallAllow>;
+        /// ports of managed services to close to the rest of the LAN
+        restrict: Vec<FirewallRestrict>;
     }
 }
 
@@ -36,5 +38,17 @@ table! {
         from: Option<Cidr>;
         /// nodes on which to open the port; all by default
         hosts: Vec<Name>;
+    }
+}
+
+table! {
+    /// `[[firewall.restrict]]`: the only clients of a managed port, besides the nodes of its own service.
+    FirewallRestrict {
+        /// port of a managed service
+        port: u16;
+        /// nodes that may connect, by name, "@role" or "@tag"
+        nodes: Vec<Word>;
+        /// networks that may connect
+        networks: Vec<Cidr>;
     }
 }

@@ -71,6 +71,11 @@ impl Host {
         self.has(word) || self.tags.iter().any(|tag| &**tag == word)
     }
 
+    /// Returns true if `selector` is the node's name, or `@` followed by one of its roles or tags.
+    pub fn is_selected_by(&self, selector: &str) -> bool {
+        selector.strip_prefix('@').map_or(self.name == selector, |word| self.belongs(word))
+    }
+
     /// Returns true for the TrueNAS system that runs the NAS node.
     pub fn is_truenas(&self) -> bool {
         self.has(TRUENAS)

@@ -71,7 +71,7 @@ pub use draft::{InventoryDraft, Machine};
 pub use drift::{Drift, KnownDrift};
 pub use edit::node_block;
 pub use file::Inventory;
-pub use firewall::{Firewall, FirewallAllow, Transport};
+pub use firewall::{Firewall, FirewallAllow, FirewallRestrict, Transport};
 pub use host::{EtcdMember, Host, hosts};
 pub use jump::JumpHost;
 pub use key::Key;

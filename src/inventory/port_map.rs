@@ -70,6 +70,14 @@ impl PortRule {
         Self { from, why, ..self }
     }
 
+    /// Returns true if `[[firewall.restrict]]` applies to the port: it is open to whole networks, and is
+    /// not the SSH port, which has its own key.
+    pub(crate) fn can_be_restricted(&self) -> bool {
+        let is_network =
+            |who: &AllowedClients| !matches!(who, AllowedClients::Role(_) | AllowedClients::Pods);
+        !matches!(self.number, Number::Ssh) && self.from.iter().any(is_network)
+    }
+
     /// Returns the inventory key that sets the port.
     pub fn key(&self) -> Option<&'static str> {
         match self.number {

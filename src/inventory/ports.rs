@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::firewall::FirewallRestrict;
 use super::host::Host;
 use super::port_map::{AllowedClients, Number, PortRule, member_port};
 use super::tables::Tables;
@@ -66,12 +67,50 @@ fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
 /// a port that is only used locally.
 pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, Vec<String>> {
     let of = |row: &PortRule| -> Vec<String> {
-        let mut all: Vec<String> = row.from.iter().flat_map(|who| networks(tables, hosts, *who)).collect();
+        let mut all: Vec<String> = match tables.restriction(row) {
+            Some(restriction) => restricted_sources(tables, hosts, row, restriction),
+            None => row.from.iter().flat_map(|who| networks(tables, hosts, *who)).collect(),
+        };
         all.sort();
         all.dedup();
         all
     };
     tables.catalog.ports().map(|row| (row.name, of(row))).collect()
+}
+
+/// Returns the sources of a restricted port. Pods and containers keep their access, because their
+/// addresses appear only on their own node, which runs the service.
+fn restricted_sources(
+    tables: &Tables,
+    hosts: &[Host],
+    row: &PortRule,
+    restriction: &FirewallRestrict,
+) -> Vec<String> {
+    let local = tables.local_networks();
+    let is_on_node =
+        |network: &Cidr| local.contains(network) && tables.lans().all(|lan| lan.subnet != *network);
+    let on_node = row.from.iter().flat_map(|who| who.networks(tables)).filter(is_on_node);
+    let networks = on_node.chain(restriction.networks.iter().copied()).map(|network| network.to_string());
+    let nodes = hosts.iter().filter(|host| restriction.admits_node(row, host));
+    nodes.map(|host| host.address.to_string()).chain(networks).collect()
+}
+
+impl FirewallRestrict {
+    /// Returns true if `host` is listed, or needs the port as a member of the service.
+    pub(crate) fn admits_node(&self, row: &PortRule, host: &Host) -> bool {
+        let is_peer = |who: &AllowedClients| matches!(who, AllowedClients::Role(role) if host.has(role));
+        host.has(row.on)
+            || row.from.iter().any(is_peer)
+            || self.nodes.iter().any(|selector| host.is_selected_by(selector))
+    }
+}
+
+impl Tables {
+    /// Returns the `[[firewall.restrict]]` table that applies to a port.
+    pub(crate) fn restriction(&self, row: &PortRule) -> Option<&FirewallRestrict> {
+        let number = self.number(row).filter(|_| self.firewall.enabled.on() && row.can_be_restricted())?;
+        self.firewall.restrict.iter().find(|restriction| restriction.port == number)
+    }
 }
 
 fn networks(tables: &Tables, hosts: &[Host], who: AllowedClients) -> Vec<String> {

@@ -66,7 +66,12 @@ impl Tables {
 
     /// Returns the networks that local clients connect from: the LANs, the pods and the containers.
     pub(crate) fn local_networks(&self) -> Vec<Cidr> {
-        self.near().into_iter().chain(container_network(&self.declared)).collect()
+        self.near().into_iter().chain(self.container_network()).collect()
+    }
+
+    /// Returns the network of the containers that run outside Kubernetes, if there are any.
+    pub(crate) fn container_network(&self) -> Option<Cidr> {
+        container_network(&self.declared)
     }
 
     /// Returns the table of `component`, with defaults filled in.

@@ -1,5 +1,6 @@
 //! The list of inventory rules. `inventory::check` describes the conventions that they follow.
 
+use crate::component::docker::checks as docker;
 use crate::component::etcd::checks as etcd;
 use crate::component::haproxy::checks as haproxy;
 use crate::component::ingress::checks as ingress;
@@ -13,7 +14,7 @@ use crate::inventory::Inventory;
 use crate::inventory::check::free::FreeAddresses;
 use crate::inventory::check::{
     acknowledged, addresses, cluster, components, firewall, jump, limits, names, ports, references, sites,
-    ssh_host, timing, unused_keys, vip,
+    ssh_host, timing, tls, unused_keys, vip,
 };
 use crate::inventory::memory::invalid_reservations;
 use crate::problem::Problem;
@@ -79,6 +80,9 @@ const RULES: &[Rule] = &[
     firewall::blocked_jump_host,
     firewall::redundant_rules,
     firewall::empty_host_lists,
+    firewall::ineffective_restrictions,
+    tls::competing_parameters,
+    docker::overlapping_subnet,
     patroni::timing::patroni_minima,
     patroni::timing::patroni_ttl,
     etcd::timing,

@@ -12,7 +12,7 @@ use crate::component::postgres::config::objects::{
     PostgresDatabase, PostgresGrant, PostgresHba, PostgresSchema, PostgresSlot, PostgresUser,
 };
 use crate::inventory::drift::{Drift, KnownDrift};
-use crate::inventory::firewall::{Firewall, FirewallAllow};
+use crate::inventory::firewall::{Firewall, FirewallAllow, FirewallRestrict};
 use crate::inventory::key::Key;
 use crate::inventory::s3::S3;
 use crate::inventory::table::{Table, optional, table};
@@ -89,6 +89,7 @@ pub(crate) const TABLES: &[(&str, &[Key])] = &[
     ("cloudflare", Cloudflare::KEYS),
     ("firewall", Firewall::KEYS),
     ("firewall.allow", FirewallAllow::KEYS),
+    ("firewall.restrict", FirewallRestrict::KEYS),
     ("packages", Pinned::KEYS),
     ("drift", Drift::KEYS),
     ("drift.known", KnownDrift::KEYS),

@@ -118,3 +118,31 @@ fn etcd_members_wait_for_the_firewall_of_all_hosts() {
     let expected = [("nas", true), ("node1", false), ("node2", true), ("node3", true)];
     assert_eq!(hosts, expected.map(|(host, soft)| (host.to_owned(), soft)));
 }
+
+/// Returns the rules of `host` that mention `port`, without their comments.
+fn rules_for_port(cluster: &Cluster, host: &str, port: u16) -> Vec<String> {
+    let text = rules(cluster, host);
+    let matching = text.lines().filter(|line| line.contains(&format!(" {port} accept")));
+    matching.map(|line| line.split(" accept").next().unwrap().trim().to_owned()).collect()
+}
+
+#[test]
+fn published_ports_are_filtered_only_on_docker_nodes() {
+    let with = "[docker]\nhosts = [\"node1\"]\n[[firewall.allow]]\nport = 8080\nfrom = \"192.0.2.0/24\"\n";
+    let cluster = lab_with("[docker]\nenabled = false\n", with);
+    let input = "ip saddr { 192.0.2.0/24 } tcp dport 8080";
+    let published = "ip saddr { 192.0.2.0/24 } meta l4proto tcp ct status dnat ct original proto-dst 8080";
+    assert_eq!(rules_for_port(&cluster, "node1", 8080), [input, published]);
+    assert_eq!(rules_for_port(&cluster, "node2", 8080), [input]);
+    assert!(!rules(&cluster, "node2").contains("hook forward"));
+    assert!(rules_for_port(&cluster, "node1", 5432)[0].contains("172.17.0.0/16"));
+}
+
+#[test]
+fn a_restricted_port_admits_only_its_own_nodes_and_the_listed_sources() {
+    let with = "[docker]\nhosts = [\"node3\"]\n\
+                [[firewall.restrict]]\nport = 6379\nnodes = [\"@docker\"]\nnetworks = [\"192.0.2.0/24\"]\n";
+    let cluster = lab_with("[docker]\nenabled = false\n", with);
+    let sources = "172.17.0.0/16, 192.0.2.0/24, 192.168.15.101, 192.168.15.103";
+    assert_eq!(rules_for_port(&cluster, "node1", 6379), [format!("ip saddr {{ {sources} }} tcp dport 6379")]);
+}

@@ -46,6 +46,7 @@ hba = [{ database = "shop", user = "app", address = "10.0.0.0/8" }]
 slot = [{ name = "feed", database = "shop" }]
 [firewall]
 allow = [{ port = 8080, from = "192.0.2.0/24" }]
+restrict = [{ port = 6379 }]
 "#;
 
 /// A host at another site, without an etcd vote.

@@ -1,6 +1,8 @@
 //! Rules for `[firewall]`: it must restrict access without locking hacluster out.
 
-use crate::inventory::{Cidr, FirewallAllow, Inventory};
+use std::collections::BTreeSet;
+
+use crate::inventory::{Cidr, FirewallAllow, FirewallRestrict, Host, Inventory};
 use crate::problem::Problem;
 
 /// Rejects a trusted network of `0.0.0.0/0`, which would disable the firewall.
@@ -32,7 +34,7 @@ pub(crate) fn blocked_jump_host(inventory: &Inventory) -> Vec<Problem> {
         })?;
         (!is_allowed(jump.address)).then_some((host, jump))
     });
-    let problem = |(host, jump): (&crate::inventory::Host, &crate::inventory::Host)| {
+    let problem = |(host, jump): (&Host, &Host)| {
         let message = format!(
             "`firewall.ssh_from` does not include {} ({}), the jump host of {}",
             jump.name, jump.address, host.name
@@ -87,4 +89,53 @@ pub(crate) fn empty_host_lists(inventory: &Inventory) -> Vec<Problem> {
             .help("list the nodes, or remove the line to open the port on every node")
     };
     written.map(problem).collect()
+}
+
+/// Rejects each `[[firewall.restrict]]` table that would not have the effect that it states.
+pub(crate) fn ineffective_restrictions(inventory: &Inventory) -> Vec<Problem> {
+    let hosts = inventory.hosts();
+    let restrictions = inventory.firewall.restrict.iter().enumerate();
+    let problems = restrictions.flat_map(|(index, restriction)| {
+        let path = format!("firewall.restrict[{index}]");
+        let mut problems = unmatched_selectors(inventory, &hosts, &path, restriction);
+        problems.extend(unrestrictable_port(inventory, &hosts, index));
+        problems
+    });
+    problems.collect()
+}
+
+fn unrestrictable_port(inventory: &Inventory, hosts: &[Host], index: usize) -> Option<Problem> {
+    let restrictions = &inventory.firewall.restrict;
+    let (port, path) = (restrictions[index].port, format!("firewall.restrict[{index}].port"));
+    if let Some(first) = restrictions[..index].iter().position(|earlier| earlier.port == port) {
+        let problem = inventory.problem("HAC-E064", &path, format!("port {port} is restricted twice"));
+        let earlier = inventory.span(&format!("firewall.restrict[{first}].port"));
+        return Some(problem.also(earlier, "the earlier table").help("merge the two tables"));
+    }
+    let rows = inventory.catalog.ports().filter(|row| row.can_be_restricted());
+    let in_use = rows.filter(|row| hosts.iter().any(|host| host.has(row.on)));
+    let known: BTreeSet<u16> = in_use.filter_map(|row| inventory.number(row)).collect();
+    if known.contains(&port) {
+        return None;
+    }
+    let known: Vec<String> = known.iter().map(u16::to_string).collect();
+    let help = format!("use one of {}; `firewall.ssh_from` restricts SSH", known.join(", "));
+    let message = format!("port {port} is not a client port of a managed service");
+    Some(inventory.problem("HAC-E064", &path, message).help(help))
+}
+
+fn unmatched_selectors(
+    inventory: &Inventory,
+    hosts: &[Host],
+    path: &str,
+    restriction: &FirewallRestrict,
+) -> Vec<Problem> {
+    let selectors = restriction.nodes.iter().enumerate();
+    let unmatched = selectors.filter(|(_, selector)| !hosts.iter().any(|host| host.is_selected_by(selector)));
+    let problems = unmatched.map(|(index, selector)| {
+        inventory
+            .problem("HAC-E043", &format!("{path}.nodes[{index}]"), format!("\"{selector}\" selects no node"))
+            .help("write the name of a node, or \"@\" and a role or tag that a node has")
+    });
+    problems.collect()
 }

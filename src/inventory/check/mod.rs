@@ -26,5 +26,6 @@ pub(crate) mod references;
 pub(crate) mod sites;
 pub(crate) mod ssh_host;
 pub(crate) mod timing;
+pub(crate) mod tls;
 pub(crate) mod unused_keys;
 pub(crate) mod vip;

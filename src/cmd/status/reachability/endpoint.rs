@@ -143,6 +143,10 @@ fn ingress_endpoint<'a>(
 /// A node stands in for other clients only on its own LAN, because a router between two sites may admit
 /// nothing but the traffic between members.
 fn is_admitted(tables: &Tables, rule: &PortRule, source: &Host, target: &Host) -> bool {
+    if let Some(restriction) = tables.restriction(rule) {
+        let is_listed = restriction.networks.iter().any(|network| network.contains(source.address));
+        return source.subnet == target.subnet && (is_listed || restriction.admits_node(rule, source));
+    }
     let contains = |who: AllowedClients, address: Ipv4Addr| {
         who.networks(tables).iter().any(|network| network.contains(address))
     };

@@ -1,0 +1,19 @@
+//! Validation of `[docker]`.
+
+use crate::inventory::Inventory;
+use crate::problem::Problem;
+
+/// Rejects a container network that overlaps a LAN or a Kubernetes network, whose addresses Docker would
+/// route to its own bridge.
+pub(crate) fn overlapping_subnet(inventory: &Inventory) -> Vec<Problem> {
+    let Some(subnet) = inventory.container_network() else { return Vec::new() };
+    let overlapping =
+        inventory.inside().into_iter().find(|other| subnet.range().overlap(other.range()).is_some());
+    let problem = overlapping.map(|other| {
+        let message = format!("the container network {subnet} overlaps the cluster's network {other}");
+        inventory
+            .problem("HAC-E028", "docker.subnet", message)
+            .help("set `subnet` in [docker] to an unused private network, such as \"10.200.0.0/16\"")
+    });
+    problem.into_iter().collect()
+}
