@@ -58,7 +58,7 @@ pub use remote::{ExecArgs, SshArgs};
 pub use restore::{BackupCommand, RestoreArgs};
 pub use secrets::SecretsCommand;
 pub use select::{AllowArgs, SelectArgs};
-pub use show::{BundleArgs, ExplainArgs, GraphArgs, GraphFormat, KubeconfigArgs, RenderArgs, Topic};
+pub use show::{BundleArgs, ExplainArgs, GraphArgs, GraphFormat, KubeconfigArgs, PinArgs, RenderArgs, Topic};
 pub use upgrade::UpgradeArgs;
 
 /// Provision and operate a highly available cluster over SSH.
@@ -261,6 +261,7 @@ pub enum Command {
     Patch(PatchArgs),
     Output(OutputArgs),
     Kubeconfig(KubeconfigArgs),
+    Pin(PinArgs),
     Bundle(BundleArgs),
     Graph(GraphArgs),
     Render(RenderArgs),

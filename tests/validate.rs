@@ -129,10 +129,43 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
 #[test]
 fn unpinned_release_is_reported_by_validate() {
     let project = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
-    insta::assert_snapshot!(problem_lines(&project).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.9+k3s1: step "binary" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.36.3+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
+    insta::assert_snapshot!(problem_lines(&project).join("\n"), @"HAC-W099 cluster.toml:30 https://github.com/k3s-io/k3s/releases/download/v1.36.9%2Bk3s1/k3s has no pinned checksum | run `hacluster pin`, which records the checksum in cluster.lock");
     let project =
         TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.3+k3s1\"\nairgap = true\n"));
-    insta::assert_snapshot!(problem_lines(&project).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.3+k3s1: step "airgap-images" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
+    insta::assert_snapshot!(problem_lines(&project).join("\n"), @"HAC-W099 cluster.toml:30 https://github.com/k3s-io/k3s/releases/download/v1.36.3%2Bk3s1/k3s-airgap-images-amd64.tar.zst has no pinned checksum | run `hacluster pin`, which records the checksum in cluster.lock");
+}
+
+#[test]
+fn the_lock_file_pins_a_release() {
+    let project = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
+    let refused = project.run(&["bundle"]);
+    assert!(refused.err.contains("HAC-E099") && refused.err.contains("hacluster pin"), "{}", refused.err);
+    let problems_with = |version: u32, sha256: &str| {
+        let url = "https://github.com/k3s-io/k3s/releases/download/v1.36.9%2Bk3s1/k3s";
+        let text = format!("version = {version}\n[file.{url:?}]\nsha256 = {sha256:?}\n");
+        fs::write(project.path().join("cluster.lock"), text).unwrap();
+        problem_lines(&project).concat()
+    };
+    assert_eq!(problems_with(1, &"a".repeat(64)), "");
+    assert!(problems_with(1, "abc").starts_with("HAC-E099 cluster.lock:3 "));
+    assert!(problems_with(2, &"a".repeat(64)).contains("a newer release"));
+    assert_eq!(project.run(&["graph"]).err, "", "other commands do not need the lock file");
+}
+
+#[test]
+fn a_malformed_repository_is_reported_by_validate() {
+    let problems_with = |url: &str, fingerprint: &str, package: &str| {
+        let step = format!(
+            "[[step]]\nname = \"b\"\napt_repository = {{ name = \"b\", url = {url:?}, \
+             key_url = \"https://a/key\", fingerprints = [{fingerprint:?}], packages = [{package:?}] }}\n"
+        );
+        problem_lines(&with_playbook(VALID_INVENTORY, format!("{MINE}{step}").as_bytes())).concat()
+    };
+    let full = "0a".repeat(20);
+    assert_eq!(problems_with("https://a/apt", &full, "htop"), "");
+    assert!(problems_with("https://a/apt", "A621E701", "htop").contains("is not a key fingerprint"));
+    assert!(problems_with("https://a/apt\nTrusted: yes", &full, "htop").contains("is not an http"));
+    assert!(problems_with("https://a/apt", &full, "*").starts_with("HAC-E082 mine.toml:8 "));
 }
 
 /// Validates the example component of `docs/guides/writing-playbooks.md`, with an inventory that

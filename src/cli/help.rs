@@ -6,7 +6,7 @@ use clap::Command;
 
 /// The heading and the commands of each group, in display order.
 const GROUPS: [(&str, &[&str]); 9] = [
-    ("Set up", &["init", "adopt", "import", "validate", "fmt", "bundle"]),
+    ("Set up", &["init", "adopt", "import", "validate", "fmt", "pin", "bundle"]),
     ("Make changes", &["plan", "apply", "rollback", "upgrade", "destroy"]),
     ("Monitor", &["status", "drift-check", "logs", "history", "lock"]),
     (

@@ -23,6 +23,17 @@ pub struct KubeconfigArgs {
     pub context: Option<String>,
 }
 
+/// Record the checksums of the declared versions in cluster.lock.
+///
+/// Fetches the vendors' checksum files over HTTPS. Existing entries are never changed. Does not connect to
+/// any node.
+#[derive(Debug, Args)]
+pub struct PinArgs {
+    /// Pin only for this architecture, as printed by `uname -m`.
+    #[arg(long, value_name = "ARCH", value_parser = ["x86_64", "aarch64"])]
+    pub arch: Option<String>,
+}
+
 /// Download files and container images for air-gapped nodes.
 ///
 /// Downloads the pinned versions. Does not connect to any node.

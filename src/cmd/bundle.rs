@@ -2,7 +2,7 @@
 //! for hosts without Internet access. It does not connect to any host.
 
 use std::fs::{self, File};
-use std::io::Read as _;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -71,6 +71,7 @@ impl BundleArtifact {
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &BundleArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    crate::workspace::version_pins::check_locked(&workspace)?;
     let dir = args.dir.clone().unwrap_or_else(|| globals.file.with_file_name(BUNDLE_DIR));
     let failed =
         |error: std::io::Error| Failure::new(Reason::Internal, format!("{}: {error}", dir.display()));
@@ -149,12 +150,12 @@ fn pull_image(image: &str, arch: &str, destination: &Path) -> Result<(), Failure
 }
 
 fn matches_checksum(path: &Path, file: &PinnedFile) -> bool {
-    file_sha256(path).is_ok_and(|found| found == file.sha256)
+    File::open(path).and_then(|mut file| stream_sha256(&mut file)).is_ok_and(|found| found == file.sha256)
 }
 
 /// Returns the SHA-256 of a file, read in chunks because it can be hundreds of megabytes.
-fn file_sha256(path: &Path) -> std::io::Result<String> {
-    let (mut file, mut hash, mut buffer) = (File::open(path)?, Sha256::new(), vec![0; 1 << 16]);
+pub(super) fn stream_sha256(file: &mut dyn Read) -> std::io::Result<String> {
+    let (mut hash, mut buffer) = (Sha256::new(), vec![0; 1 << 16]);
     loop {
         let read = file.read(&mut buffer)?;
         if read == 0 {

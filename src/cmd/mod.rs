@@ -31,6 +31,7 @@ mod logs;
 mod node;
 mod output;
 mod patch;
+mod pin;
 mod plan;
 mod psql;
 mod html_file;
@@ -148,6 +149,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Upgrade(args) => upgrade::run(ui, globals, args),
         Command::Output(args) => output::run(ui, globals, args),
         Command::Kubeconfig(args) => kubeconfig::run(ui, globals, args),
+        Command::Pin(args) => pin::run(ui, globals, args),
         Command::Bundle(args) => bundle::run(ui, globals, args),
         Command::Graph(args) => graph::run(ui, globals, args),
         Command::Render(args) => render::run(ui, globals, args),

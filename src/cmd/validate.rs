@@ -13,7 +13,7 @@ use crate::report::text::pluralize;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{deprecations, outputs, overrides, preview, tolerance_warning};
+use crate::workspace::{deprecations, outputs, overrides, preview, tolerance_warning, version_pins};
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let (workspace, mut problems) = Workspace::examine(globals, SecretsAccess::Skip)?;
@@ -22,6 +22,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     problems.extend(preview::template_problems(&workspace));
     problems.extend(outputs::output_problems(&workspace));
     problems.extend(overrides::missing_files(&workspace));
+    problems.extend(version_pins::lock_problems(&workspace));
     problems.extend(workspace.warnings());
     problems.retain(|problem| !workspace.inventory.acknowledges(problem));
     let warnings = Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &workspace))?;

@@ -176,8 +176,8 @@ impl<'a> Expansion<'a> {
         Ok(())
     }
 
-    /// Handles a duplicate id. A run-once step gains a candidate node, and a package that two playbooks
-    /// require is merged. Any other duplicate is an error.
+    /// Handles a duplicate id. A run-once step gains a candidate node, and a package or repository that
+    /// two playbooks require is merged. Any other duplicate is an error.
     fn merge_duplicate(
         &mut self,
         instance: &StepInstance<'_>,
@@ -194,6 +194,11 @@ impl<'a> Expansion<'a> {
         }
         if let (Kind::Package(first), Kind::Package(other)) = (&mut first.kind, kind) {
             first.on = first.on.union(&other.on);
+            return Ok(());
+        }
+        if let (Kind::AptRepository(first), Kind::AptRepository(other)) = (&mut first.kind, kind)
+            && first.merge(other)
+        {
             return Ok(());
         }
         let location = &instance.step.location;

@@ -13,6 +13,7 @@ use crate::plain_file;
 use crate::plan::{ConfigParts, PlanInputs, PlanPermissions, SavedPlan, SavedPlanError};
 use crate::report::problems::format_location;
 use crate::workspace::Workspace;
+use crate::workspace::lock_file::{LOCK_FILE, LockFile};
 
 /// The maximum number of resources or inputs listed in an error. The rest are counted.
 const MAX_LISTED: usize = 8;
@@ -115,8 +116,8 @@ fn plan_inputs<'a>(workspace: &'a Workspace, parts: &'a ConfigParts) -> Result<P
     Ok(PlanInputs { cluster: workspace.name(), secrets, parts })
 }
 
-/// Returns the inputs of a plan other than secrets and facts: inventory values, playbooks and
-/// templates.
+/// Returns the inputs of a plan other than secrets and facts: inventory values, playbooks,
+/// templates and the lock file.
 fn config_parts(workspace: &Workspace) -> ConfigParts {
     let playbooks =
         workspace.playbooks.iter().map(|p| (format!("playbook {}", p.name), p.source.text.clone()));
@@ -127,6 +128,7 @@ fn config_parts(workspace: &Workspace) -> ConfigParts {
         .flat_inventory()
         .into_iter()
         .chain(playbooks)
+        .chain(LockFile::text(&workspace.file).map(|text| (LOCK_FILE.to_owned(), text)))
         .chain(workspace.renderer.names().map(template))
         .collect()
 }

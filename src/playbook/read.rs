@@ -206,8 +206,13 @@ pub(super) fn read_step(
     let mut raw = raw.into_inner();
     let kind = take_kind(&mut raw, &|code, message| Problem::error(source, code, span.clone(), message))?;
     let is_package = matches!(kind, StepKind::Packages(_));
+    let phase = match (&kind, raw.phase) {
+        (StepKind::Packages(_), Phase::Configure) => Phase::Packages,
+        (StepKind::One(Kind::AptRepository(_)), _) => Phase::Prepare,
+        (_, phase) => phase,
+    };
     Ok(Step {
-        phase: if is_package && raw.phase == Phase::Configure { Phase::Packages } else { raw.phase },
+        phase,
         name: raw.name,
         after: raw.after.into_iter().map(spanned).collect(),
         needs: raw.needs.into_iter().map(spanned).collect(),

@@ -8,6 +8,7 @@ macro_rules! each_kind {
             file File: $crate::resource::File,
             directory Directory: $crate::resource::Directory,
             download Download: $crate::resource::Download,
+            apt_repository AptRepository: $crate::resource::AptRepository,
             block Block: $crate::resource::Block,
             link Link: $crate::resource::Link,
             user User: $crate::resource::User,

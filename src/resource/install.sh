@@ -13,6 +13,13 @@ hac_install() {
     return "$hac_installed"
 }
 
+# hac_require PACKAGE...: installs the tools that a step needs, unless they are installed.
+hac_require() {
+    ! hac_apt_there "$@" >/dev/null || return 0
+    export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
+    hac_apt_ready && hac_apt_lists "$@" && hac_install "$@"
+}
+
 # hac_hold UNIT...: prevents maintainer scripts from stopping or restarting these units, which
 # hacluster restarts later. The wrappers are in a directory that is in no other PATH, so they are
 # harmless if a killed run leaves them behind. That directory is not under /run, which may be

@@ -13,6 +13,7 @@
 //! A resource that is in a host's ledger but no longer in the configuration becomes an [`Orphan`],
 //! which is removed, kept or forgotten.
 
+mod apt_repository;
 mod assert;
 mod block;
 mod certificate;
@@ -29,6 +30,7 @@ mod live;
 mod resource_kind;
 mod package;
 pub mod paths;
+mod provenance;
 mod resolve;
 pub(crate) mod removable;
 mod script;
@@ -43,6 +45,7 @@ mod user;
 mod wait;
 pub(crate) mod rollback;
 
+pub use apt_repository::AptRepository;
 pub use assert::Assert;
 pub use block::Block;
 pub use certificate::Certificate;
@@ -53,7 +56,7 @@ pub use change::{
 pub use cluster_files::ClusterFiles;
 pub use command::Command;
 pub use directory::Directory;
-pub use download::{Download, PinnedFile};
+pub use download::{Download, PinnedFile, is_sha256};
 pub use file::File;
 pub(crate) use file::sha256;
 pub use group::Group;

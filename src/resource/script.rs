@@ -14,6 +14,7 @@ pub const PRELUDE: &str = concat!(
     include_str!("enter.sh"),
     include_str!("put.sh"),
     include_str!("download.sh"),
+    include_str!("apt_repository.sh"),
     include_str!("put_back.sh"),
     include_str!("confirm.sh")
 );

@@ -1,9 +1,10 @@
 //! Collects the files that hosts keep a copy of, so that the cluster can be managed from a new
-//! control machine: the inventory and the user's playbooks and templates.
+//! control machine: the inventory, its lock file and the user's playbooks and templates.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::lock_file::{LOCK_FILE, LockFile};
 use crate::builtin::SourceFiles;
 use crate::expand::Resource;
 use crate::plain_file::{self, MAX_FILE_BYTES};
@@ -38,5 +39,6 @@ fn collect_files(file: &Path, playbooks: &SourceFiles, templates: &Renderer) -> 
     // A read error is ignored, because the same inventory file has just been read successfully.
     let inventory = plain_file::read_text(file, MAX_FILE_BYTES).unwrap_or_default();
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    playbooks.chain(templates).chain([(name, inventory)]).collect()
+    let lock = LockFile::text(file).map(|text| (LOCK_FILE.to_owned(), text));
+    playbooks.chain(templates).chain(lock).chain([(name, inventory)]).collect()
 }

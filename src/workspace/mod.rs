@@ -11,6 +11,7 @@ pub(crate) mod deprecations;
 pub(crate) mod flatten;
 pub(crate) mod history_entry;
 pub(crate) mod limits;
+pub(crate) mod lock_file;
 pub(crate) mod missing_secrets;
 pub(crate) mod operator_key;
 pub(crate) mod outputs;
@@ -281,11 +282,12 @@ impl Workspace {
     }
 }
 
-/// Reports unused version pins and unpinned downloads, unless there are other problems already.
+/// Reports unused version pins, unpinned downloads and invalid repositories, unless there are other problems already.
 fn check_pins(inventory: &Inventory, resources: &[Resource], problems: &mut Vec<Problem>) {
     if problems.is_empty() {
         problems.extend(version_pins::unused_version_pins(inventory, resources));
         problems.extend(version_pins::unpinned_downloads(inventory, resources));
+        problems.extend(version_pins::invalid_repositories(resources));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{bundle_dir, cluster_files};
+use super::{bundle_dir, cluster_files, lock_file};
 use crate::builtin::SourceFiles;
 use crate::cli::Globals;
 use crate::error::{Failure, Reason};
@@ -42,6 +42,7 @@ pub(crate) fn attach_local_files(
     templates: &Renderer,
 ) {
     bundle_dir::attach_bundled_images(resources, file);
+    lock_file::attach_locked_checksums(resources, file);
     cluster_files::attach_cluster_files(resources, file, playbooks, templates);
 }
 

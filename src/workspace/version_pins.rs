@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::Workspace;
+use super::lock_file::LockFile;
 use crate::expand::Resource;
 use crate::inventory::{Inventory, nearest};
-use crate::problem::Problem;
+use crate::problem::{Problem, Problems};
 use crate::resource::Kind;
 use crate::span::SourceLocation;
 
@@ -32,14 +34,14 @@ pub(crate) fn unused_version_pins(inventory: &Inventory, resources: &[Resource])
     unknown.filter_map(problem).collect()
 }
 
-/// Returns a problem for each requested version that has no pinned download, once per inventory
-/// key.
+/// Returns a problem for each requested version that is not pinned and that `hacluster pin` cannot pin,
+/// once per inventory key.
 pub(crate) fn unpinned_downloads(inventory: &Inventory, resources: &[Resource]) -> Vec<Problem> {
     let mut reported = BTreeSet::new();
     let problem = |resource: &Resource| {
         let Kind::Download(download) = &resource.kind else { return None };
         let (requested, path) = (&download.version, format!("{}.version", resource.playbook));
-        if download.files_for_version().next().is_some() || !reported.insert(path.clone()) {
+        if download.files.iter().any(|file| file.version == *requested) || !reported.insert(path.clone()) {
             return None;
         }
         let location = inventory.written(&path).unwrap_or_else(|| SourceLocation::clone(&resource.location));
@@ -54,6 +56,57 @@ pub(crate) fn unpinned_downloads(inventory: &Inventory, resources: &[Resource]) 
         Some(Problem::error(&location.source, "HAC-E099", location.span, message).help(help))
     };
     resources.iter().filter_map(problem).collect()
+}
+
+/// Returns a problem for each `apt_repository` step with a malformed value.
+pub(crate) fn invalid_repositories(resources: &[Resource]) -> Vec<Problem> {
+    let problem = |resource: &Resource| {
+        let Kind::AptRepository(repository) = &resource.kind else { return None };
+        let message = format!("step {:?} is invalid: {}", resource.step, repository.validation_error()?);
+        let SourceLocation { source, span } = &*resource.location;
+        let help =
+            "take the URLs and the full key fingerprint, without spaces, from the vendor's instructions";
+        Some(Problem::error(source, "HAC-E082", span.clone(), message).help(help))
+    };
+    let mut problems: Vec<Problem> = resources.iter().filter_map(problem).collect();
+    problems.dedup();
+    problems
+}
+
+/// Returns the error of an invalid lock file, or else a warning for each version that awaits `hacluster pin`.
+pub(crate) fn lock_problems(workspace: &Workspace) -> Vec<Problem> {
+    unlocked_downloads(workspace, |location, message| {
+        Problem::error(&location.source, "HAC-W099", location.span.clone(), message).warning()
+    })
+}
+
+/// Fails if the lock file is invalid, or if a version awaits `hacluster pin`.
+pub(crate) fn check_locked(workspace: &Workspace) -> Result<(), Problems> {
+    let problems = unlocked_downloads(workspace, |location, message| {
+        Problem::error(&location.source, "HAC-E099", location.span.clone(), message)
+    });
+    Problems::check(problems).map(drop)
+}
+
+fn unlocked_downloads(workspace: &Workspace, report: fn(&SourceLocation, String) -> Problem) -> Vec<Problem> {
+    if let Err(problem) = LockFile::read(&workspace.file) {
+        return vec![problem];
+    }
+    let mut reported = BTreeSet::new();
+    let problem = |resource: &Resource| {
+        let Kind::Download(download) = &resource.kind else { return None };
+        let file = download.unpinned_files().next()?;
+        let playbook = &resource.playbook;
+        if download.files_for_version().next().is_some() || !reported.insert(playbook.clone()) {
+            return None;
+        }
+        let written = |path: &str| workspace.inventory.written(path);
+        let location = written(&format!("{playbook}.version")).or_else(|| written(playbook));
+        let message = format!("{} has no pinned checksum", file.url);
+        let problem = report(location.as_ref().unwrap_or(&resource.location), message);
+        Some(problem.help("run `hacluster pin`, which records the checksum in cluster.lock"))
+    };
+    workspace.resources.iter().filter_map(problem).collect()
 }
 
 #[cfg(test)]

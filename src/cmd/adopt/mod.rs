@@ -48,6 +48,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;
     crate::workspace::overrides::check(&workspace)?;
+    crate::workspace::version_pins::check_locked(&workspace)?;
     let standalone = block_on(async {
         StandaloneServer::find(&connect_for_adoption(ui, &workspace).await?, &workspace).await
     })??;

@@ -33,6 +33,7 @@ const ANALYZE_SCRIPT: &str = "systemctl reset-failed hacluster-analyze 2>/dev/nu
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;
     crate::workspace::overrides::check(&workspace)?;
+    crate::workspace::version_pins::check_locked(&workspace)?;
     if !block_on(upgrade_data(ui, &workspace, args))?? {
         return Ok(Exit::Clean);
     }

@@ -111,6 +111,7 @@ mod two_servers;
 mod unreachable;
 mod updates;
 mod url;
+mod vendor_repository;
 mod settings_rollback;
 mod invalid_inventory;
 
@@ -190,6 +191,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     public_certificate::DRILLS,
     truenas::DRILLS,
     redis_standby::DRILLS,
+    vendor_repository::DRILLS,
     dirty::DRILLS,
     killed::DRILLS,
     address_conflicts::DRILLS,

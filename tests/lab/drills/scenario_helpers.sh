@@ -1,0 +1,26 @@
+# shellcheck shell=bash
+# Assertions for drills that are written as shell scripts.
+set -Eeuo pipefail
+trap 'echo "line $LINENO of ${FUNCNAME[*]:-main} failed: $BASH_COMMAND" >&2' ERR
+
+apply() { hacluster apply --auto-approve --no-diff; }
+
+# prints STATUS TEXT COMMAND...: succeeds if the command exits with the status and its output has the text.
+prints() {
+    local output status=0
+    output=$("${@:3}" 2>&1) || status=$?
+    [[ $status == "$1" && $output == *"$2"* ]] && return
+    echo "expected status $1 and '$2', got status $status and: $output" >&2
+    return 1
+}
+
+is_converged() { prints 0 'No changes' hacluster plan --detailed-exitcode; }
+
+# eventually COMMAND...: retries the command for two minutes.
+eventually() {
+    local deadline=$((SECONDS + 120))
+    until "$@" 2>/dev/null; do
+        ((SECONDS < deadline)) || { "$@"; return; }
+        sleep 1
+    done
+}

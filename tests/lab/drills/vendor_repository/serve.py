@@ -1,0 +1,12 @@
+"""Serves the directory `site` over HTTPS at the address of the lab's bridge."""
+
+import functools
+import http.server
+import ssl
+
+handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory="site")
+server = http.server.ThreadingHTTPServer(("192.168.15.1", 8443), handler)
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+context.load_cert_chain("site.crt", "site.key")
+server.socket = context.wrap_socket(server.socket, server_side=True)
+server.serve_forever()
