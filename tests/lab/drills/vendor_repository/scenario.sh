@@ -89,7 +89,7 @@ refuse_untrusted_repositories() {
     prints 1 'has expired' apply
     # The stranger's key is in the vendor's key file, but is not pinned.
     declare_tool 1.0 "$vendor"
-    prints 1 'not signed with the pinned key' apply
+    prints 1 "Missing key $stranger" apply
     publish_repository "$vendor"
     on_node 'echo deb https://192.168.15.1:8443/debian trixie main >/etc/apt/sources.list.d/mirror.list'
     prints 1 'mirror.list:1 also uses the host' apply
