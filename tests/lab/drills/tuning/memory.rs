@@ -1,6 +1,4 @@
 //! The drill that loads a 4 GiB node on which every service runs.
-//!
-//! Run it with `HACLUSTER_LAB_STORE=disk`, because a disk in memory counts against the node's memory limit.
 
 use super::small_cluster::{converge, ensure_mentions, query, roles, write_inventory};
 use crate::command::{Result, ensure, wait_for};
