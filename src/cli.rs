@@ -4,6 +4,7 @@
 //! then parses the result. The commands themselves are in `cmd`. Doc comments on the clap types are the
 //! help text.
 
+mod alerts;
 mod aliases;
 mod destroy;
 mod drill;
@@ -36,6 +37,7 @@ use clap::builder::BoolishValueParser;
 use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
+pub use alerts::{AlertsArgs, AlertsCommand, SilenceArgs};
 pub use aliases::upgrade_arguments;
 pub use destroy::DestroyArgs;
 pub use drill::{DrillArgs, Fault, FaultSelection};
@@ -258,6 +260,7 @@ pub enum Command {
     Ssh(SshArgs),
     Psql(PsqlArgs),
     Logs(LogsArgs),
+    Alerts(AlertsArgs),
     Patch(PatchArgs),
     Output(OutputArgs),
     Kubeconfig(KubeconfigArgs),

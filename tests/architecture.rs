@@ -150,7 +150,7 @@ fn only_reports_and_commands_print() {
     }
 }
 
-/// Only `apply` and its helpers, `node remove`, drills, backups and restores may hold a connection
+/// Only `apply` and its helpers, `node remove`, drills, backups, restores and silences may hold a connection
 /// that can write.
 #[test]
 fn read_only_commands_hold_no_writable_connection() {
@@ -166,6 +166,7 @@ fn read_only_commands_hold_no_writable_connection() {
                     | "cmd/patch/mod.rs"
                     | "connection/connect.rs"
                     | "connection/host_agent.rs"
+                    | "component/alertmanager/operations.rs"
                     | "component/pgbackrest/operations/recovery_agent.rs"
                     | "component/pgbackrest/operations/session.rs"
                     | "component/postgres/operations/import/session.rs"

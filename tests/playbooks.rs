@@ -5,6 +5,7 @@
 //! and the order of steps, or run the rendered scripts on this machine against stubs and mock
 //! servers.
 
+mod alerts;
 mod backup;
 mod certificate_names;
 mod databases;

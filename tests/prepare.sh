@@ -68,6 +68,21 @@ tool() {
     PATH=$root/bin:$PATH
 }
 
+# Puts promtool into PATH. The package is only unpacked, because on Debian 12 it would start a Prometheus server.
+unpack_promtool() {
+    local root=${HACLUSTER_TOOLS:-$HOME/.cache/hacluster-tools}/promtool
+    if [[ ! -x $root/usr/bin/promtool ]]; then
+        mkdir -p "$root"
+        apt-get -qq -o DPkg::Lock::Timeout=300 update </dev/null
+        (
+            cd "$root" || exit
+            apt-get -qq download promtool 2>/dev/null || apt-get -qq download prometheus
+            dpkg-deb -x ./*.deb . && rm ./*.deb
+        )
+    fi
+    PATH=$root/usr/bin:$PATH
+}
+
 # Puts ruff and mypy into PATH, from a virtual environment that is kept between runs.
 python_tools() {
     local wanted=(ruff==0.17.8 mypy==2.5.0 types-PyYAML==6.0.12.20261223 types-psycopg2==2.9.21.20261206)

@@ -8,7 +8,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 9] = [
     ("Set up", &["init", "adopt", "import", "validate", "fmt", "pin", "bundle"]),
     ("Make changes", &["plan", "apply", "rollback", "upgrade", "destroy"]),
-    ("Monitor", &["status", "drift-check", "logs", "history", "lock"]),
+    ("Monitor", &["status", "alerts", "drift-check", "logs", "history", "lock"]),
     (
         "Operate PostgreSQL",
         &["psql", "switchover", "failover", "restart", "reinit", "maintenance", "backup", "restore", "drill"],

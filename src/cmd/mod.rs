@@ -5,6 +5,7 @@
 //! returns an [`Exit`] code or a [`Failure`]; failures are printed here, as text or JSON.
 
 mod adopt;
+mod alerts;
 mod apply;
 mod backup;
 mod bundle;
@@ -144,6 +145,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Exec(args) => exec::run(ui, globals, args),
         Command::Ssh(args) => ssh::run(ui, globals, args),
         Command::Psql(args) => psql::run(ui, globals, args),
+        Command::Alerts(args) => alerts::run(ui, globals, args),
         Command::Logs(args) => logs::run(ui, globals, args),
         Command::Patch(args) => patch::run(ui, globals, args),
         Command::Upgrade(args) => upgrade::run(ui, globals, args),

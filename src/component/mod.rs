@@ -10,6 +10,7 @@
 //! A file's name determines the architectural layer to which it belongs, and therefore which
 //! modules it may import. The architecture test enforces this.
 
+pub(crate) mod alertmanager;
 pub mod cloudflare;
 pub(crate) mod docker;
 pub mod etcd;

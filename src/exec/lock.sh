@@ -56,7 +56,17 @@ else
   hac_waiter=$!
 fi
 exec 7>&-
-while [ -n "$(timeout "$hac_silence" dd bs=4096 count=1 2>/dev/null)" ]; do :; done
+
+# On a monitored host, publishes the command and the time, so that alert rules ignore planned disruptions.
+hac_publish() {
+  hac_metric=/run/hacluster-metrics/run
+  [ -d "${hac_metric%/*}" ] || return 0
+  hac_command=${hac_who#*, hacluster }
+  printf 'hacluster_run_timestamp_seconds{command="%s"} %s\n' "${hac_command%%[!a-z0-9-]*}" "$(date +%s)" >"$hac_metric.new" &&
+    chmod 644 "$hac_metric.new" && mv -f "$hac_metric.new" "$hac_metric.prom"
+} 2>/dev/null
+hac_publish
+while [ -n "$(timeout "$hac_silence" dd bs=4096 count=1 2>/dev/null)" ]; do hac_publish; done
 rm -f holder
 [ -z "${hac_waiter:-}" ] || kill "$hac_waiter" 2>/dev/null
 exit 0

@@ -58,6 +58,13 @@ impl<'a> Expansion<'a> {
         }
     }
 
+    /// Adds the fields of `more` to the template variable `computed`.
+    pub(super) fn extend_computed(&mut self, more: &impl serde::Serialize) {
+        let computed = self.context.get_attr("computed").unwrap_or_default();
+        let computed = context! { ..Value::from(Serde(more)), ..computed };
+        self.context = context! { computed => computed, ..self.context.clone() };
+    }
+
     pub(super) fn expand_playbook(&mut self, playbook: &Playbook, host: &Json) -> Result<(), Problems> {
         let Some((name, context)) = host["name"].as_str().zip(self.host_context(playbook, host)?) else {
             return Ok(());
@@ -263,6 +270,6 @@ pub(super) fn with_item(item: &Json, context: &Value) -> Value {
     context! { it => Value::from(Serde(item)), ..context.clone() }
 }
 
-fn location(source: &Arc<Source>, span: &std::ops::Range<usize>) -> SourceLocation {
+pub(super) fn location(source: &Arc<Source>, span: &std::ops::Range<usize>) -> SourceLocation {
     SourceLocation { source: Arc::clone(source), span: span.clone() }
 }

@@ -3,7 +3,7 @@
 //! [`expand`] evaluates every playbook for every node that has its role. It evaluates `when` and `each`,
 //! renders the strings of each step, and returns one [`Resource`] for each managed object. `expansion`
 //! contains the iteration and the conflict checks, and `fill` renders the strings. `outputs` expands the
-//! `[[output]]` tables in the same way.
+//! `[[output]]` tables in the same way, and `monitoring` the metrics, probes and alerts.
 //!
 //! Expansion reads only the inventory. Resource ids, paths and the probes that [`needs`] derives from them
 //! therefore never depend on facts. Content that requires facts or secrets, such as a template, is rendered
@@ -11,6 +11,7 @@
 
 mod expansion;
 mod fill;
+mod monitoring;
 mod outputs;
 
 pub use outputs::{Output, expand_outputs};
@@ -209,6 +210,9 @@ pub fn expand(
     renderer: &Renderer,
 ) -> Result<Vec<Resource>, Problems> {
     let mut work = expansion::Expansion::new(context, renderer);
+    let hosts = context["hosts"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let declared = monitoring::Declared::collect(&work, playbooks, hosts)?;
+    work.extend_computed(&declared);
     let mut problems = Vec::new();
     for playbook in playbooks {
         let creates_members = |other: &&Playbook| {
@@ -216,7 +220,7 @@ pub fn expand(
         };
         work.kind_cache.clear();
         work.guest = playbook.group.is_some() && playbooks.iter().any(|other| creates_members(&other));
-        for host in context["hosts"].as_array().into_iter().flatten() {
+        for host in hosts {
             if let Err(Problems(mut more)) = work.expand_playbook(playbook, host) {
                 problems.append(&mut more);
             }

@@ -293,6 +293,10 @@ const CODES: &[(&str, &str)] = &[
         "An extension has a wrong name, is declared in a database that cannot have it, or has an invalid entry in `postgres.extension_packages`.",
     ),
     ("HAC-E183", "`shared_buffers` or `postgres.memory` does not fit into the memory of a node."),
+    ("HAC-E230", "A playbook's `[[metrics]]`, `[[probe]]` or `[[alert]]` table is invalid."),
+    ("HAC-E231", "`[monitoring]` names an alert that does not exist, or sets an invalid threshold."),
+    ("HAC-W232", "`[monitoring]` has no receiver, so nobody is notified of an alert."),
+    ("HAC-W233", "The only monitoring node has no heartbeat, so its own failure is not reported."),
     ("HAC-E168", "An output has an invalid name, or the same name as another output."),
 ];
 

@@ -1,6 +1,6 @@
 //! The components that an inventory enables.
 
-use super::role::PKI;
+use super::role::{METRICS_GATEWAY, PKI};
 use super::tables::Tables;
 use crate::registry::tables::BUILT_IN_COMPONENTS;
 
@@ -39,4 +39,5 @@ pub(crate) fn is_enabled(tables: &Tables, role: &str) -> bool {
     BUILT_IN_COMPONENTS.iter().any(|(name, _, enabled)| *name == role && enabled(tables))
         || tables.enabled_components().any(|component| component.name == role)
         || (role == PKI && tables.is_needed(PKI))
+        || (role == METRICS_GATEWAY && tables.is_monitored())
 }

@@ -10,6 +10,9 @@ use crate::registry::tables::BuiltIn;
 /// it.
 pub(super) const PKI: &str = "pki";
 
+/// The role that serves a node's metrics. Every node has it if monitoring is enabled.
+pub(crate) const METRICS_GATEWAY: &str = "metrics_gateway";
+
 /// The attributes of a node that determine its default roles.
 pub(super) struct NodeAttributes<'a> {
     pub(super) name: &'a Name,
@@ -29,6 +32,7 @@ pub(super) const RULES: &[Rule] = &[
     ("truenas", |_, _| false),
     ("firewall", |t, _| t.firewall.enabled.on()),
     ("pki", |t, _| t.etcd.enabled.on() || t.postgres.enabled.on() || t.ingress.enabled.on()),
+    (METRICS_GATEWAY, |_, _| false),
     ("etcd", |t, _| t.etcd.enabled.on()),
     ("postgres", |t, _| t.postgres.enabled.on()),
     ("patroni", |t, _| t.postgres.enabled.on()),

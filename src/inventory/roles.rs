@@ -2,7 +2,7 @@
 //! `roles` key.
 
 use super::declaration::{Declaration, Placement};
-use super::role::{IN_KUBERNETES, NodeAttributes, PKI, RULES};
+use super::role::{IN_KUBERNETES, METRICS_GATEWAY, NodeAttributes, PKI, RULES};
 use super::tables::Tables;
 use super::value::text::RoleChange;
 
@@ -13,7 +13,11 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
             None => (&**change == role).then_some(true),
         })
     };
-    let is_dependency = |role: &str| role == PKI && tables.is_needed(PKI);
+    let is_dependency = |role: &str| match role {
+        PKI => tables.is_needed(PKI),
+        METRICS_GATEWAY => tables.is_monitored(),
+        _ => false,
+    };
     let built_in = RULES.iter().filter(|(role, is_default)| {
         explicit(role).unwrap_or_else(|| is_default(tables, node) || is_dependency(role))
     });

@@ -117,4 +117,11 @@ impl Tables {
             Number::Setting(path) => u16::try_from(self.setting(path)?.as_u64()?).ok(),
         }
     }
+
+    /// Returns whether the inventory enables the built-in monitoring. A user's unrelated playbook of the same
+    /// name does not count; it is recognized by a secret, because secrets are not inherited.
+    pub(crate) fn is_monitored(&self) -> bool {
+        self.enabled_components().any(|component| component.name == "monitoring")
+            && self.setting("monitoring.exporter_password").is_some_and(Json::is_string)
+    }
 }

@@ -12,12 +12,14 @@
 
 mod check;
 mod model;
+mod monitoring;
 mod output;
 mod patch;
 mod read;
 mod step_aliases;
 
 pub use model::{Diagnosis, Once, PackageList, Phase, Playbook, Step, StepKind};
+pub use monitoring::{Alert, MONITORING_CODE, Monitoring, Target};
 pub use output::OutputDeclaration;
 
 use std::path::Path;

@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use arcstr::ArcStr;
 use serde::Deserialize;
 
+use super::monitoring::Monitoring;
 use super::output::OutputDeclaration;
 use crate::alias::{Aliases, Scope};
 use crate::group::GroupId;
@@ -47,6 +48,7 @@ pub(super) struct Body {
     pub(super) steps: Vec<Step>,
     pub(super) diagnoses: Vec<Diagnosis>,
     pub(super) outputs: Vec<OutputDeclaration>,
+    pub(super) monitoring: Monitoring,
     pub(super) aliases: Aliases,
 }
 
@@ -71,6 +73,10 @@ impl Playbook {
 
     pub fn outputs(&self) -> &[OutputDeclaration] {
         &self.body.outputs
+    }
+
+    pub fn monitoring(&self) -> &Monitoring {
+        &self.body.monitoring
     }
 }
 

@@ -77,6 +77,7 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
         steps,
         outputs,
         diagnoses: playbook.diagnoses().to_vec(),
+        monitoring: playbook.monitoring().clone(),
         aliases: playbook.body.aliases.clone(),
     };
     playbook.body = Arc::new(LazyLock::new(Box::new(|| body) as ReadBody));

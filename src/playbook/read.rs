@@ -11,6 +11,7 @@ use toml::Spanned;
 
 use super::check::check_steps;
 use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
+use super::monitoring::{Alert, Monitoring, Target};
 use super::output::RawOutput;
 use super::step_aliases;
 use crate::group::GroupId;
@@ -27,6 +28,11 @@ type Text = Spanned<String>;
 
 const EXPECTED_FILE: ExpectedFile = ExpectedFile { what: "a playbook", start: PLAYBOOK_START };
 
+/// The list includes the deprecated names `cause` and `refuse`, because names are translated only after the
+/// syntax check.
+const REPEATED_TABLES: &[&str] =
+    &["step", "diagnosis", "output", "port", "validation", "metrics", "probe", "alert", "cause", "refuse"];
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Document {
@@ -37,6 +43,12 @@ struct Document {
     diagnosis: Vec<Spanned<Diagnosis>>,
     #[serde(default)]
     output: Vec<RawOutput>,
+    #[serde(default)]
+    metrics: Vec<Target>,
+    #[serde(default)]
+    probe: Vec<Target>,
+    #[serde(default)]
+    alert: Vec<Alert>,
     // The following tables are ignored here, because `inventory::declaration` reads them.
     #[serde(default, rename = "settings")]
     _settings: IgnoredAny,
@@ -147,10 +159,7 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
     if let Some(problem) = language(source, EXPECTED_FILE) {
         return Err(problem.into());
     }
-    // The list includes the deprecated table names `cause` and `refuse`, because names are translated only
-    // after the syntax check.
-    let mut document =
-        document(source, &["step", "diagnosis", "output", "port", "validation", "cause", "refuse"])?;
+    let mut document = document(source, REPEATED_TABLES)?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
     let document = Document::deserialize(document.into_deserializer())
         .map_err(|error| deserialization_problem(source, &error))?;
@@ -168,10 +177,12 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
         Problem::error(source, "HAC-E082", entry.span(), "`match` of this diagnosis is empty")
             .help("set `match` to a part of the error output")
     }));
+    let monitoring = Monitoring { metrics: document.metrics, probes: document.probe, alerts: document.alert };
+    problems.extend(monitoring.check(source));
     Problems::check(problems)?;
     let diagnoses = document.diagnosis.into_iter().map(Spanned::into_inner).collect();
     let outputs = document.output.into_iter().map(|raw| raw.declared_in(source)).collect();
-    Ok((document.playbook, Body { steps, diagnoses, outputs, aliases }))
+    Ok((document.playbook, Body { steps, diagnoses, outputs, monitoring, aliases }))
 }
 
 fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Playbook {

@@ -4,7 +4,7 @@
 //! port scan.
 
 use crate::inventory::port_map::AllowedClients::{Clients, Lan, Operators, Pods, Role};
-use crate::inventory::port_map::Number::{Fixed, Key, Member, Ssh};
+use crate::inventory::port_map::Number::{Fixed, Key, Member, Setting, Ssh};
 use crate::inventory::port_map::{AllowedClients, PortRule, row};
 
 const ETCD: AllowedClients = Role("etcd");
@@ -83,4 +83,12 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
     row("metallb-health", "MetalLB's health", "metallb", "tcp")
         .at(Fixed(17472))
         .open(&[], "probed only by the local node"),
+    row("metrics-gateway", "metrics gateway", "metrics_gateway", "tcp")
+        .at(Setting("monitoring.gateway_port"))
+        .open(&[Role("monitoring")], "Prometheus scrapes all metrics of the node with a client certificate"),
+    local("node exporter", "metrics_gateway", 19100),
+    local("Redis exporter", "metrics_gateway", 19121),
+    local("PgBouncer exporter", "metrics_gateway", 19127),
+    local("PostgreSQL exporter", "metrics_gateway", 19187),
+    local("TimescaleDB exporter", "metrics_gateway", 19188),
 ];

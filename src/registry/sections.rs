@@ -1,13 +1,15 @@
 //! Lists the components that contribute to `status` and to `explain faults`.
 
-use crate::component::{etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, redis, sentinel};
+use crate::component::{
+    alertmanager, etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, redis, sentinel,
+};
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
 use crate::report::faults::{LossOutcome, QuorumLosses};
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 9] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 10] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
@@ -17,10 +19,12 @@ pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 9] = [
     redis::status::section,
     sentinel::status::section,
     pgbackrest::status::section,
+    alertmanager::status::section,
 ];
 
 /// Adds the probes that `status` needs on a host beyond those that the steps request.
 pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+    alertmanager::status::add_needs(inventory, host, needs);
     k3s::status::add_needs(inventory, host, needs);
     ingress::status::add_needs(inventory, host, needs);
     patroni::promotion_hook::add_needs(host, needs);

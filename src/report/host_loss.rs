@@ -47,7 +47,8 @@ impl HostLossReport<'_> {
         }
     }
 
-    fn rows(&self) -> Vec<[String; 2]> {
+    /// Returns each component with the effect on it.
+    pub fn rows(&self) -> Vec<[String; 2]> {
         let outcome_for = |component: &str, default: String| {
             let specific = self.outcomes.iter().find(|outcome| outcome.component == component);
             specific.map_or(default, |outcome| outcome.description.clone())

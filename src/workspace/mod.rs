@@ -5,6 +5,7 @@
 //! The other modules locate the user's files, check overrides and deprecated names, and generate missing
 //! secrets. Secrets are written only by `plan`, `apply` and the `secrets` commands.
 
+pub(crate) mod alert_settings;
 pub(crate) mod bundle_dir;
 pub(crate) mod cluster_files;
 pub(crate) mod deprecations;
@@ -13,6 +14,7 @@ pub(crate) mod history_entry;
 pub(crate) mod limits;
 pub(crate) mod lock_file;
 pub(crate) mod missing_secrets;
+pub(crate) mod node_loss_impact;
 pub(crate) mod operator_key;
 pub(crate) mod outputs;
 pub(crate) mod overrides;
@@ -98,9 +100,7 @@ impl Workspace {
         let templates = user_files::resolve_dir(globals.templates.as_deref(), &globals.file, "templates")?;
         let playbooks = ok_or_record(playbook::read(&files), &mut problems);
         let Some(inventory) = inventory else { return Err(sorted_problems(problems).into()) };
-        problems.extend(
-            playbooks.iter().flat_map(|playbooks| limits::check_unused_limits(&inventory, playbooks)),
-        );
+        problems.extend(playbooks.iter().flat_map(|playbooks| check_names(&inventory, playbooks)));
         let store = secrets_access::secrets_store(globals, &inventory);
         let access = if problems.is_empty() { secrets_access } else { SecretsAccess::Skip };
         let (secrets, secrets_unavailable) = secrets_access::load_secrets(&store, access)?;
@@ -280,6 +280,11 @@ impl Workspace {
             resources.filter(|(index, _)| is_selected(*index)).map(|(_, resource)| resource),
         )
     }
+}
+
+/// Reports the limits and alerts that the inventory names but no playbook declares.
+fn check_names(inventory: &Inventory, playbooks: &[Playbook]) -> Vec<Problem> {
+    [limits::check_unused_limits(inventory, playbooks), alert_settings::check(inventory, playbooks)].concat()
 }
 
 /// Reports unused version pins, unpinned downloads and invalid repositories, unless there are other problems already.

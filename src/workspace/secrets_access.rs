@@ -36,6 +36,10 @@ pub(crate) fn secrets_store(globals: &Globals, inventory: &Inventory) -> Secrets
 pub(crate) fn template_context(inventory: &Inventory, secrets: Option<&Secrets>) -> serde_json::Value {
     let mut context = inventory.context();
     context["computed"]["rotating"] = secrets.is_some_and(|secrets| secrets.after_rollout().is_some()).into();
+    if inventory.is_monitored() {
+        context["computed"]["node_loss_impact"] =
+            serde_json::json!(super::node_loss_impact::by_node(inventory));
+    }
     context
 }
 

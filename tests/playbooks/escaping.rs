@@ -107,6 +107,9 @@ fn full_inventory() -> Table {
     let more = "app.database = 'shop'\ndumps.offsite = true\nbackup.offsite = 'daily'";
     // Grant CREATE, because that privilege is valid for both databases and schemas.
     set_value(&mut document, "postgres.grant.privileges", &vec!["CREATE"].into());
+    set_value(&mut document, "receiver.username", &"ops".into());
+    set_value(&mut document, "receiver.password", &"secret://smtp".into());
+    set_value(&mut document, "monitoring.heartbeat_url", &"secret://heartbeat".into());
     for (table, keys) in more.parse::<Table>().unwrap() {
         document[&table].as_table_mut().unwrap().extend(keys.as_table().unwrap().clone());
     }

@@ -49,6 +49,12 @@ allow = [{ port = 8080, from = "192.0.2.0/24" }]
 restrict = [{ port = 6379 }]
 "#;
 
+/// The tables that turn monitoring on. They are kept apart because they double the time to expand an inventory.
+const MONITORING_TABLES: &str = r#"
+monitoring = { enabled = true }
+receiver = [{ type = "email", to = ["ops@example.org"], smtp = "mail.example.org" }]
+"#;
+
 /// A host at another site, without an etcd vote.
 const OFFICE: &str =
     "name = \"office1\"\naddress = \"10.77.0.11\"\nroles = [\"-etcd\"]\nfailover_priority = 0";
@@ -152,6 +158,12 @@ pub(super) fn set_value(tables: &mut Table, path: &str, to: &Value) {
 }
 
 pub(super) fn base_inventory() -> Table {
+    let mut base = unmonitored_inventory();
+    base.extend(MONITORING_TABLES.parse::<Table>().unwrap());
+    base
+}
+
+fn unmonitored_inventory() -> Table {
     let mut base: Table = example_inventory("lab.toml").source().text.parse().unwrap();
     let more: Table = EXTRA_TABLES.parse().unwrap();
     for (name, value) in more {
@@ -174,7 +186,9 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 11] = [
+const SECRET_NAMES: [&str; 13] = [
+    "monitoring-password",
+    "monitoring-exporter_password",
     "postgres-app",
     "postgres-other",
     "redis",
@@ -188,9 +202,22 @@ const SECRET_NAMES: [&str; 11] = [
     "other",
 ];
 
+fn is_about_monitoring(table: &str) -> bool {
+    MONITORING_TABLES.parse::<Table>().unwrap().contains_key(table)
+}
+
 #[test]
 fn every_key_has_an_effect() {
-    let base = base_inventory();
+    assert!(check_keys(&unmonitored_inventory(), |table| !is_about_monitoring(table)) > 90);
+}
+
+#[test]
+fn every_monitoring_key_has_an_effect() {
+    assert!(check_keys(&base_inventory(), is_about_monitoring) > 20);
+}
+
+/// Asserts that each key of the selected tables has an effect on `base`. Returns the number of keys.
+fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
     // Generate these secrets once, because manifests and verifiers are derived from them.
     let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(&SECRET_NAMES);
@@ -200,7 +227,7 @@ fn every_key_has_an_effect() {
     assert!(!before.differs_from(&cluster(), ""), "it is the same each time");
     let mut failures = String::new();
     let mut checked = 0;
-    for (table, path) in all_keys() {
+    for (table, path) in all_keys().into_iter().filter(|(table, _)| is_selected(table)) {
         let is_exempt = EXEMPT_KEYS.iter().any(|(key, _)| *key == path);
         if is_exempt {
             continue;
@@ -223,7 +250,8 @@ fn every_key_has_an_effect() {
         }
         checked += 1;
     }
-    assert!(failures.is_empty() && checked > 90, "{checked} keys\n{failures}");
+    assert!(failures.is_empty(), "{failures}");
+    checked
 }
 
 /// Every listed exception must be an existing key and have a reason.

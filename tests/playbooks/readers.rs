@@ -11,7 +11,9 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
     let by_line = |read: fn(&str) -> Vec<String>| lines().flat_map(read).collect();
     let extension = template.trim_end_matches(".j2").rsplit('.').next().unwrap();
     match template {
-        "redis/redis.conf.j2" | "cloudflare/login.j2" => by_line(backslash_words),
+        "redis/redis.conf.j2" | "cloudflare/login.j2" | "monitoring/client.curl.j2" => {
+            by_line(backslash_words)
+        }
         // Parse each line twice, because Sentinel rewrites its configuration without quotes and reads it
         // again.
         "sentinel/sentinel.conf.j2" => by_line(|line| backslash_words(&backslash_words(line).join(" "))),
@@ -21,7 +23,8 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "pgbouncer/client-keys.j2" => by_line(|line| line.splitn(2, ' ').map(str::to_owned).collect()),
         "backup/pgbackrest.conf.j2" | "backup/offsite.conf.j2" => by_line(ini),
         "backup/rclone.conf.j2" => by_line(|line| ini(&line.replace("%(type)s", "s3"))),
-        "exporters/postgres.password.j2" => vec![text.trim().to_owned()],
+        _ if extension == "password" => vec![text.trim().to_owned()],
+        "monitoring/redis.env.j2" => by_line(shell_words),
         _ if ["yaml", "yml", "json"].contains(&extension) || template == "pihole/login.j2" => yaml(text),
         _ if template == "sh" || text.starts_with("#!/bin/") => by_line(shell_words),
         // Any other format is safe only for values without special characters.

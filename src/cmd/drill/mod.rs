@@ -1,5 +1,6 @@
 //! The `drill` command, which injects a fault and measures its effect on database writes.
 
+mod alert;
 pub(crate) mod backups;
 pub(crate) mod faults;
 pub(crate) mod scenario;
@@ -75,13 +76,8 @@ async fn run_drill(
     // Do not hold the lock during the drill, because the service that repairs the etcd quorum waits while a
     // host is locked.
     hosts.check_unlocked().await?;
-    hosts
-        .run(
-            &scenario.leader.name,
-            &drill::sql_command(drill::CREATE_TABLE_SQL, scenario.port()),
-            COMMAND_TIMEOUT,
-        )
-        .await?;
+    let create_table = drill::sql_command(drill::CREATE_TABLE_SQL, scenario.port());
+    hosts.run(&scenario.leader.name, &create_table, COMMAND_TIMEOUT).await?;
     let mut members = hosts.links.clone();
     members.retain(|name, _| workspace.hosts.iter().any(|host| &host.name == name && host.has("patroni")));
     let (listener, witness) = (Listener::default(), drill::witness_script(&dsn::superuser_url(workspace)));
@@ -102,6 +98,7 @@ async fn run_drill(
         rows: surviving_rows(ui, workspace).await?,
         expected_downtime: scenario.max_downtime,
         is_synchronous: workspace.inventory.postgres.synchronous,
+        alert: alert::wait_for_alert(ui, workspace, &scenario, &listener, outcome.injected_at).await?,
     })
 }
 

@@ -46,8 +46,13 @@ fn canonical_name(component: &str) -> &str {
     if component == "patroni" { "postgres" } else { component }
 }
 
-/// Returns the unit under which a `unit` resource logs. For a timer, that is the service that it starts.
+/// Returns the unit under which a resource logs. For a timer, that is the service of the same name. The file
+/// of a template unit stands for all its instances, because timers start those without a `unit` step.
 fn logging_unit(resource: &Resource) -> Option<String> {
+    if let Kind::File(file) = &resource.kind {
+        let template = file.path.strip_prefix("/etc/systemd/system/")?.strip_suffix("@.service")?;
+        return Some(format!("{template}@*.service"));
+    }
     let Kind::Unit(unit) = &resource.kind else { return None };
     let name = Some(unit.full_name()).filter(|_| !unit.masked)?;
     Some(name.strip_suffix(".timer").map_or_else(|| name.clone(), |stem| format!("{stem}.service")))
@@ -64,6 +69,7 @@ mod tests {
         let units = |component: &str| units_by_host(&workspace, &[component.to_owned()]);
         assert_eq!(units("redis").unwrap(), [("node1", ["redis-server.service".to_owned()].into())].into());
         assert!(units("etcd").unwrap()["nas"].contains("etcd-patroni@nas-b.service"));
+        assert!(units("etcd").unwrap()["nas"].contains("etcd-patroni@*.service"));
         assert_eq!(units("postgres").unwrap(), units("patroni").unwrap());
         assert!(units("system").unwrap()["node2"].is_empty());
         assert_eq!(units("haproxy").unwrap_err().reason, Reason::Usage);

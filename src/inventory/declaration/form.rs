@@ -89,6 +89,7 @@ pub(super) const TYPES: &[Type] = &[
     named::<Scalar>(PARAMETER),
     named::<SecretName>(SECRET),
     named::<SecretName>(GIVEN_SECRET),
+    named::<SecretName>(SECRET_REFERENCE),
 ];
 
 /// Checks one key of a setting that is a table.
@@ -106,3 +107,6 @@ pub(super) const SECRET: &str = "secret";
 
 /// The type of a secret that the user must provide, such as the password of an external service.
 pub(super) const GIVEN_SECRET: &str = "given_secret";
+
+/// Like [`GIVEN_SECRET`], but without a default name, so that the setting can be optional.
+pub(super) const SECRET_REFERENCE: &str = "secret_reference";

@@ -193,7 +193,8 @@ impl Declaration {
 
     /// Returns whether the inventory key at `path` refers to a secret that the user must provide.
     pub(super) fn is_given(&self, path: &str) -> bool {
-        let key = path.strip_prefix(self.name).and_then(|rest| rest.strip_prefix('.'));
+        let is_own = |table: &str| table.split('[').next() == Some(self.name);
+        let key = path.split_once('.').filter(|(table, _)| is_own(table)).map(|(_, key)| key);
         self.settings.iter().any(|setting| setting.is_given() && Some(setting.key.name) == key)
     }
 }

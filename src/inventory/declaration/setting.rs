@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 use toml::de::DeValue;
 
-use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, form};
+use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, SECRET_REFERENCE, form};
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
 use crate::inventory::value::choice::unknown_choice;
@@ -81,13 +81,13 @@ impl Setting {
 
     /// Returns whether the setting refers to a secret that the user must provide.
     pub(super) fn is_given(&self) -> bool {
-        self.kind == GIVEN_SECRET
+        [GIVEN_SECRET, SECRET_REFERENCE].contains(&self.kind)
     }
 
     /// Returns whether the setting is an ordinary value. Secrets, `enabled` and `hosts` are not, because
     /// hacluster itself acts on them.
     pub(in crate::inventory) fn is_plain_value(&self) -> bool {
-        !["", SECRET, GIVEN_SECRET].contains(&self.kind)
+        !["", SECRET, GIVEN_SECRET, SECRET_REFERENCE].contains(&self.kind)
     }
 
     pub(crate) fn is_parameter(&self) -> bool {

@@ -32,6 +32,37 @@ pub struct DrillCheck {
     pub message: String,
 }
 
+/// Whether the monitoring reported the fault. The times count from the fault.
+#[derive(Debug, Clone)]
+pub enum DrillAlert {
+    /// A receiver accepted the notification of the alert `name`.
+    Sent {
+        name: String,
+        seconds: f64,
+    },
+    Missing {
+        seconds: f64,
+    },
+}
+
+impl DrillAlert {
+    fn json(&self) -> Value {
+        match self {
+            Self::Sent { name, seconds } => json!({ "name": name, "seconds": seconds.round() }),
+            Self::Missing { .. } => json!({ "name": null, "seconds": null }),
+        }
+    }
+
+    fn text(&self) -> String {
+        match self {
+            Self::Sent { name, seconds } => format!("Alert: {name} was delivered within {seconds:.0} s."),
+            Self::Missing { seconds } => {
+                format!("No alert was delivered within {seconds:.0} s. Check `hacluster alerts test`.")
+            }
+        }
+    }
+}
+
 #[derive(Debug)]
 pub struct DrillReport {
     pub cluster: String,
@@ -51,6 +82,8 @@ pub struct DrillReport {
     /// Whether replication is synchronous, so that every acknowledged row is on two members.
     pub is_synchronous: bool,
     pub check: Option<DrillCheck>,
+    /// The alert, if the cluster is monitored and the fault must cause one.
+    pub alert: Option<DrillAlert>,
 }
 
 impl DrillReport {
@@ -84,6 +117,7 @@ impl DrillReport {
             && !(self.is_synchronous && self.lost_rows() > 0)
             && self.timeline.split_brain_seconds() < MAX_SPLIT_BRAIN_SECONDS
             && self.check.as_ref().is_none_or(|proof| proof.has_passed)
+            && !matches!(self.alert, Some(DrillAlert::Missing { .. }))
     }
 
     pub fn json(&self) -> Vec<Value> {
@@ -93,7 +127,7 @@ impl DrillReport {
             "without_a_write_seconds": self.downtime().map(round_to_tenth), "expected_seconds": self.expected_downtime,
             "acknowledged": self.timeline.acknowledged_count(), "lost": self.lost_rows(),
             "two_leaders_seconds": round_to_tenth(self.timeline.split_brain_seconds()), "whole": self.has_recovered, "passed": self.has_passed(),
-            "proof": self.check.as_ref().map(|proof| &proof.message),
+            "proof": self.check.as_ref().map(|proof| &proof.message), "alert": self.alert.as_ref().map(DrillAlert::json),
         });
         self.timeline.changes(self.fault_time).into_iter().map(change).chain([summary]).collect()
     }
@@ -135,6 +169,7 @@ impl DrillReport {
         proof
             .chain([gap, rows])
             .chain(split_brain)
+            .chain(self.alert.as_ref().map(DrillAlert::text))
             .chain((!self.has_recovered).then(|| unhealthy.to_owned()))
             .collect()
     }
@@ -176,6 +211,7 @@ mod tests {
             expected_downtime: expected,
             is_synchronous: synchronous,
             check: None,
+            alert: None,
         }
     }
 
@@ -211,6 +247,15 @@ mod tests {
         );
         let summary = drill(true, None).json().pop().unwrap();
         assert_eq!((&summary["lost"], &summary["without_a_write_seconds"]), (&json!(1), &json!(21.0)));
+    }
+
+    #[test]
+    fn a_missing_alert_fails_the_drill() {
+        let with = |alert| DrillReport { alert: Some(alert), ..drill(false, Some(31)) };
+        let sent = with(DrillAlert::Sent { name: "NodeDown".into(), seconds: 70.2 });
+        assert!(sent.has_passed());
+        assert_eq!(sent.json().pop().unwrap()["alert"], json!({ "name": "NodeDown", "seconds": 70.0 }));
+        assert!(!with(DrillAlert::Missing { seconds: 240.0 }).has_passed());
     }
 
     #[test]

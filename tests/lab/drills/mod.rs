@@ -66,6 +66,7 @@ mod members;
 mod patch;
 mod pitr;
 mod ports;
+mod monitoring;
 mod mount_point;
 mod offsite;
 mod outputs;
@@ -192,6 +193,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     truenas::DRILLS,
     redis_standby::DRILLS,
     vendor_repository::DRILLS,
+    monitoring::DRILLS,
     dirty::DRILLS,
     killed::DRILLS,
     address_conflicts::DRILLS,

@@ -9,7 +9,7 @@ MACHINE_PACKAGES=(
     systemd-container mmdebstrap dpkg-dev debian-archive-keyring gpg gpgv
     iproute2 util-linux procps openssh-client nftables arping iputils-ping tcpdump curl jq
     binutils xz-utils
-    postgresql-client python3-psycopg2 redis-tools bind9-dnsutils libfaketime
+    postgresql-client python3-psycopg2 python3-aiosmtpd redis-tools bind9-dnsutils libfaketime
 )
 
 installed() { [[ $(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null) == installed ]]; }

@@ -2,6 +2,7 @@
 
 use super::small_cluster::{converge, ensure_mentions, query, roles, write_inventory};
 use crate::command::{Result, ensure, wait_for};
+use crate::drills::monitoring;
 use crate::kubernetes;
 use crate::lab::{NODES, seconds};
 use crate::stage::Stage;
@@ -16,6 +17,8 @@ tls = false
 [haproxy]
 [node_exporter]
 [postgres_exporter]
+[monitoring]
+hosts = ["node1"]
 [backup]
 host = "node3"
 [k3s]
@@ -28,7 +31,14 @@ const INSTALL_RUNTIME: &str = "systemctl mask containerd.service && apt-get -qq 
 const COUNT_OOM_KILLS: &str = "find /sys/fs/cgroup/memory -name memory.oom_control -exec cat {} + | awk '$1 == \"oom_kill\" { n += $2 } END { print n }'";
 /// Prints the process IDs of the services. A restart removes a service's cgroup and its count of OOM kills.
 const LIST_SERVICES: &str = "systemctl show -p MainPID patroni timescaledb redis-server k3s pgbouncer haproxy \
-    'etcd-patroni@*' 'prometheus-*-exporter.service' | sort; pgrep -f '^postgres: .* checkpointer'";
+    'etcd-patroni@*' 'prometheus-*-exporter.service' hacluster-prometheus hacluster-alertmanager | sort; pgrep -f '^postgres: .* checkpointer'";
+
+/// The series of the components that the monitoring drills do not install.
+const SCRAPED: [&str; 3] = [
+    r#"pg_up{job="timescaledb"} == 1"#,
+    "hacluster_kubernetes_api_up == 1",
+    "hacluster_kubernetes_node_ready == 1",
+];
 
 pub(super) fn check_full_stack(stage: &mut Stage) -> Result<String> {
     build_cluster(stage)?;
@@ -44,12 +54,23 @@ pub(super) fn check_full_stack(stage: &mut Stage) -> Result<String> {
     let (crowded, alone) = (buffers("node1")?, buffers("node2")?);
     ensure!(crowded != alone, "both members have {alone} of shared_buffers");
     wait_for("a healthy cluster", seconds(120), seconds(5), || stage.expect(0, &["status"]))?;
+    SCRAPED.iter().try_for_each(|series| expect_series(stage, series))?;
     Ok(format!("no OOM kill; {}; shared_buffers {crowded} and {alone}", peak.trim()))
+}
+
+fn expect_series(stage: &Stage, query: &str) -> Result {
+    let curl = "curl -q -K /etc/hacluster-monitoring/client.curl https://127.0.0.1:9090/api/v1/query";
+    wait_for(query, seconds(120), seconds(5), || {
+        let response = stage.lab.sh("node1", &format!("{curl} --data-urlencode 'query={query}'"))?;
+        ensure!(response.contains("\"value\""), "{response}");
+        Ok(())
+    })
 }
 
 /// Creates the cluster, with the primary and the only K3s server on node1.
 fn build_cluster(stage: &mut Stage) -> Result {
     stage.lab.control(&["memory", "4096"])?;
+    monitoring::add_packages(stage)?;
     let servers = kubernetes::servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &["docker.io/library/busybox:1.36"])?;
     if kubernetes::is_mock(&servers) {

@@ -1,0 +1,151 @@
+//! The `alerts` command, which lists, tests and silences alerts.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::block_on;
+use crate::cli::{AlertsArgs, AlertsCommand, Globals, SilenceArgs};
+use crate::component::alertmanager::facts::{AlertList, FiringAlert, ROLE, Silence, list_query};
+use crate::component::alertmanager::operations::MonitoringNodes;
+use crate::connection::connect;
+use crate::error::{Exit, Failure, Reason};
+use crate::facts::Needs;
+use crate::inventory::nearest;
+use crate::report::Reporter;
+use crate::report::plan::tagged_json;
+use crate::report::table::format_table;
+use crate::report::ui::Ui;
+use crate::workspace::Workspace;
+use crate::workspace::secrets_access::SecretsAccess;
+
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &AlertsArgs) -> Result<Exit, Failure> {
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    if !workspace.inventory.is_monitored() {
+        let message = format!("monitoring is not configured in {}", workspace.file.display());
+        return Err(Failure::new(Reason::Usage, message).hint("add a [monitoring] table and a [[receiver]]"));
+    }
+    match &args.command {
+        None => list(ui, &workspace),
+        Some(AlertsCommand::Test) => block_on(test(ui, &workspace))?,
+        Some(AlertsCommand::Silence(args)) => block_on(silence(ui, &workspace, args))?,
+        Some(AlertsCommand::Unsilence { id }) => block_on(unsilence(ui, &workspace, id))?,
+    }
+}
+
+fn on_monitoring_nodes(workspace: &Workspace, needs: &Needs) -> BTreeMap<String, Needs> {
+    let nodes = workspace.hosts.iter().filter(|host| host.has(ROLE));
+    nodes.map(|host| (host.name.clone(), needs.clone())).collect()
+}
+
+async fn connect_nodes(ui: &Ui, workspace: &Workspace) -> Result<MonitoringNodes, Failure> {
+    let needs = on_monitoring_nodes(workspace, &Needs::default());
+    let (reached, _) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
+    Ok(MonitoringNodes::new(&workspace.hosts, &reached.ok))
+}
+
+fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
+    let needs = on_monitoring_nodes(workspace, &Needs { queries: [list_query()].into(), ..Needs::default() });
+    let reporter = Reporter::for_read_only(ui);
+    let observed = block_on(async {
+        let names: Vec<&str> = needs.keys().map(String::as_str).collect();
+        let reached = connect::connect_probers(workspace, &names, &reporter).await?;
+        connect::observe(workspace, &reached, &needs, &reporter).await
+    });
+    reporter.finish();
+    let AlertList { alerts, silences } = AlertList::from_facts(&observed??.facts).ok_or_else(|| {
+        Failure::new(Reason::Unreachable, "cannot list the alerts: no Alertmanager responds")
+            .hint("check `hacluster status`")
+    })?;
+    alerts.iter().try_for_each(|alert| ui.json(&tagged_json("alert", alert)))?;
+    silences.iter().try_for_each(|silence| ui.json(&tagged_json("silence", silence)))?;
+    ui.print(&format!("{}{}", alerts_text(&alerts), silences_text(&silences)))?;
+    Ok(if alerts.iter().all(|alert| alert.is_silenced) { Exit::Clean } else { Exit::Differs })
+}
+
+fn alerts_text(alerts: &[FiringAlert]) -> String {
+    let describe =
+        |FiringAlert { name, severity, since, summary, command, is_silenced, .. }: &FiringAlert| {
+            let silenced = if *is_silenced { ", silenced" } else { "" };
+            format!("{name} ({severity}{silenced}) since {since}\n  {summary}\n  Run: {command}\n")
+        };
+    if alerts.is_empty() { "No alert is firing.\n".to_owned() } else { alerts.iter().map(describe).collect() }
+}
+
+fn silences_text(silences: &[Silence]) -> String {
+    if silences.is_empty() {
+        return String::new();
+    }
+    let row = |Silence { id, matchers, until, created_by, comment }: &Silence| {
+        [id, matchers, until, created_by, comment].map(String::clone).to_vec()
+    };
+    let rows: Vec<_> = silences.iter().map(row).collect();
+    format!("\n{}", format_table(&["SILENCE", "MATCHES", "UNTIL", "BY", "COMMENT"], &rows))
+}
+
+/// The result of a test notification for one receiver.
+#[derive(Deserialize)]
+struct Delivery {
+    receiver: String,
+    error: Option<String>,
+}
+
+async fn test(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
+    let nodes = connect_nodes(ui, workspace).await?;
+    let mut responses: BTreeMap<_, _> =
+        nodes.request_all::<Vec<Delivery>>(&["test"]).await.into_iter().collect();
+    let (mut rows, mut exit) = (Vec::new(), Exit::Clean);
+    for host in workspace.hosts.iter().filter(|host| host.has(ROLE)) {
+        let response = responses.remove(host.name.as_str()).unwrap_or_else(|| Err("unreachable".to_owned()));
+        let deliveries = response.unwrap_or_else(|error| {
+            exit = Exit::Unreachable;
+            vec![Delivery { receiver: "all".to_owned(), error: Some(error.trim().to_owned()) }]
+        });
+        for Delivery { receiver, error } in deliveries {
+            let record = json!({ "node": host.name, "receiver": receiver, "error": error });
+            ui.json(&tagged_json("alert_test", &record))?;
+            exit = exit.max(if error.is_some() { Exit::Differs } else { Exit::Clean });
+            let result = error.map_or_else(|| "accepted".to_owned(), |error| format!("failed: {error}"));
+            rows.push(vec![host.name.clone(), receiver, result]);
+        }
+    }
+    ui.print(&format_table(&["NODE", "RECEIVER", "RESULT"], &rows))?;
+    Ok(exit)
+}
+
+async fn silence(ui: &Ui, workspace: &Workspace, args: &SilenceArgs) -> Result<Exit, Failure> {
+    workspace.check_hosts(&args.node)?;
+    args.alert.iter().try_for_each(|name| check_alert_name(workspace, name))?;
+    let request = json!({
+        "alertname": args.alert, "node": args.node, "minutes": args.minutes, "comment": args.comment,
+        "created_by": std::env::var("USER").unwrap_or_else(|_| "hacluster".to_owned()),
+    });
+    let silence: Silence =
+        connect_nodes(ui, workspace).await?.request(&["silence", &request.to_string()]).await?;
+    ui.json(&tagged_json("silence", &silence))?;
+    let Silence { id, matchers, until, .. } = silence;
+    ui.print_success(&format!("Silenced {matchers} until {until}.\n"))?;
+    ui.print(&format!("To end the silence: hacluster alerts unsilence {id}\n"))?;
+    Ok(Exit::Clean)
+}
+
+fn check_alert_name(workspace: &Workspace, name: &str) -> Result<(), Failure> {
+    let alerts = workspace.playbooks.iter().flat_map(|playbook| &playbook.monitoring().alerts);
+    let names = alerts.map(|alert| alert.name.get_ref().as_str());
+    if names.clone().any(|known| known == name) {
+        return Ok(());
+    }
+    let hint = nearest(name, names).map_or_else(
+        || "`hacluster alerts` lists the firing alerts".to_owned(),
+        |near| format!("did you mean {near}?"),
+    );
+    Err(Failure::new(Reason::Usage, format!("no alert is named {name}")).hint(hint))
+}
+
+async fn unsilence(ui: &Ui, workspace: &Workspace, id: &str) -> Result<Exit, Failure> {
+    let silence: Silence = connect_nodes(ui, workspace).await?.request(&["unsilence", id]).await?;
+    ui.json(&tagged_json("silence_ended", &silence))?;
+    ui.print_success(&format!("Ended the silence of {}.\n", silence.matchers))?;
+    Ok(Exit::Clean)
+}

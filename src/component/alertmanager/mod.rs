@@ -1,0 +1,5 @@
+//! Alertmanager, which is reached through the script `hacluster-alerts` on the monitoring nodes.
+
+pub(crate) mod facts;
+pub(crate) mod operations;
+pub(crate) mod status;

@@ -1,0 +1,166 @@
+//! Expansion of the `[[metrics]]`, `[[probe]]` and `[[alert]]` tables into the template variables
+//! `computed.metrics`, `computed.probes` and `computed.alerts`.
+
+use minijinja::value::Value;
+use serde::Serialize;
+use serde_json::{Value as Json, json};
+use toml::Spanned;
+
+use super::expansion::{Expansion, location, with_item};
+use crate::playbook::{Alert, MONITORING_CODE, Playbook, Target};
+use crate::problem::{Problem, Problems};
+
+/// The declarations of all playbooks that run on some node.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Declared {
+    metrics: Vec<Json>,
+    probes: Vec<Json>,
+    alerts: Vec<Json>,
+}
+
+impl Declared {
+    /// Evaluates targets on every node of a playbook, and alerts on its first node.
+    pub(super) fn collect(
+        expansion: &Expansion<'_>,
+        playbooks: &[Playbook],
+        hosts: &[Json],
+    ) -> Result<Self, Problems> {
+        let mut declared = Self::default();
+        for playbook in playbooks {
+            let mut is_first = true;
+            for host in hosts {
+                // `expand` reports an error in the playbook's own `when`.
+                let Ok(Some(context)) = expansion.host_context(playbook, host) else { continue };
+                let scope = Scope { expansion, playbook, context };
+                declared.add_targets(&scope, host)?;
+                if std::mem::take(&mut is_first) {
+                    declared.add_alerts(&scope)?;
+                }
+            }
+        }
+        Ok(declared)
+    }
+
+    fn add_targets(&mut self, scope: &Scope<'_>, host: &Json) -> Result<(), Problems> {
+        let monitoring = scope.playbook.monitoring();
+        for target in &monitoring.metrics {
+            for mut endpoint in scope.expand_target(target, &["http", "https"])? {
+                endpoint["node"] = host["name"].clone();
+                endpoint["node_address"] = host["address"].clone();
+                self.metrics.push(endpoint);
+            }
+        }
+        for target in &monitoring.probes {
+            for probe in scope.expand_target(target, &["tcp", "http", "https"])? {
+                if !self.probes.contains(&probe) {
+                    self.probes.push(probe);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_alerts(&mut self, scope: &Scope<'_>) -> Result<(), Problems> {
+        for alert @ Alert { name, expr, when, .. } in &scope.playbook.monitoring().alerts {
+            if !scope.is_enabled(when.as_ref(), &scope.context)? {
+                continue;
+            }
+            if self.alerts.iter().any(|other| other["name"] == **name.get_ref()) {
+                let problem = scope.problem(name, format!("two alerts are named {name}"));
+                return Err(problem.help("give each alert a unique name").into());
+            }
+            let mut rule = serde_json::to_value(alert).unwrap_or_default();
+            rule["name"] = json!(name.get_ref());
+            rule["for"] = json!(alert.duration.get_ref());
+            rule["expr"] = json!(scope.render(expr, &scope.context)?.trim());
+            self.alerts.push(rule);
+        }
+        Ok(())
+    }
+}
+
+/// A playbook on one node.
+struct Scope<'a> {
+    expansion: &'a Expansion<'a>,
+    playbook: &'a Playbook,
+    context: Value,
+}
+
+impl Scope<'_> {
+    fn expand_target(&self, target: &Target, schemes: &[&str]) -> Result<Vec<Json>, Problems> {
+        let contexts = match &target.each {
+            None => vec![self.context.clone()],
+            Some(each) => {
+                let each = (each.get_ref().clone(), each.span());
+                let items = self.expansion.each_items(Some(&each), &self.playbook.source, &self.context)?;
+                items.iter().map(|item| with_item(item, &self.context)).collect()
+            }
+        };
+        let mut endpoints = Vec::new();
+        for context in contexts {
+            if !self.is_enabled(target.when.as_ref(), &context)? {
+                continue;
+            }
+            let url = self.render(&target.url, &context)?;
+            let mut endpoint = parse_url(&url, schemes).ok_or_else(|| {
+                let help = format!("write SCHEME://HOST:PORT/PATH with one of: {}", schemes.join(", "));
+                self.problem(&target.url, format!("{url:?} is not a valid URL")).help(help)
+            })?;
+            endpoint["job"] = json!(target.job.get_ref());
+            endpoint["dashboard"] = json!(target.dashboard);
+            let password = target.password.as_ref().map(|password| self.render(password, &context));
+            endpoint["password"] = json!(password.transpose()?);
+            endpoints.push(endpoint);
+        }
+        Ok(endpoints)
+    }
+
+    fn is_enabled(&self, when: Option<&Spanned<String>>, context: &Value) -> Result<bool, Problems> {
+        let when = when.map(|when| (when.get_ref().clone(), when.span()));
+        self.expansion.is_enabled(when.as_ref(), &self.playbook.source, context)
+    }
+
+    fn render(&self, text: &Spanned<String>, context: &Value) -> Result<String, Problems> {
+        self.expansion.renderer.line(text.get_ref(), &location(&self.playbook.source, &text.span()), context)
+    }
+
+    fn problem(&self, text: &Spanned<String>, message: String) -> Problem {
+        Problem::error(&self.playbook.source, MONITORING_CODE, text.span(), message)
+    }
+}
+
+/// Splits a URL into its scheme, host, port and path. Only HTTP and HTTPS have a default port.
+fn parse_url(url: &str, schemes: &[&str]) -> Option<Json> {
+    let (scheme, rest) = url.split_once("://").filter(|(scheme, _)| schemes.contains(scheme))?;
+    let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    let (host, port): (_, u16) = match (authority.rsplit_once(':'), scheme) {
+        (Some((host, port)), _) if !port.ends_with(']') => (host, port.parse().ok()?),
+        (_, "http") => (authority, 80),
+        (_, "https") => (authority, 443),
+        _ => return None,
+    };
+    (!host.is_empty())
+        .then(|| json!({ "url": url, "scheme": scheme, "host": host, "port": port, "path": path }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn urls_need_a_known_scheme_and_a_port() {
+        let parts = |url| {
+            let parsed = parse_url(url, &["tcp", "https"])?;
+            Some(json!([parsed["host"], parsed["port"], parsed["path"]]))
+        };
+        assert_eq!(
+            parts("https://shop.example.org/a?b=c:d"),
+            Some(json!(["shop.example.org", 443, "/a?b=c:d"]))
+        );
+        assert_eq!(parts("https://[::1]"), Some(json!(["[::1]", 443, ""])));
+        assert_eq!(parts("tcp://10.0.0.1:5432"), Some(json!(["10.0.0.1", 5432, ""])));
+        for url in ["tcp://10.0.0.1", "http://a:80", "a:80", "https://:1", "https://a:70000"] {
+            assert_eq!(parts(url), None, "{url}");
+        }
+    }
+}

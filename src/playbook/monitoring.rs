@@ -1,0 +1,110 @@
+//! The `[[metrics]]`, `[[probe]]` and `[[alert]]` tables of a playbook.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use toml::Spanned;
+
+use crate::duration;
+use crate::problem::Problem;
+use crate::span::Source;
+
+/// The code of all errors in these tables.
+pub const MONITORING_CODE: &str = "HAC-E230";
+
+/// The monitoring declarations of a playbook. Their templates and expressions are not evaluated yet.
+#[derive(Debug, Clone, Default)]
+pub struct Monitoring {
+    pub metrics: Vec<Target>,
+    pub probes: Vec<Target>,
+    pub alerts: Vec<Alert>,
+}
+
+/// A metrics endpoint on a node, or an address that is probed from the monitoring nodes.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Target {
+    pub job: Spanned<String>,
+    pub url: Spanned<String>,
+    /// A template for the reference to the secret with which the user `admin` logs in.
+    pub password: Option<Spanned<String>>,
+    /// The name of the template that renders the job's dashboard.
+    pub dashboard: Option<String>,
+    pub when: Option<Spanned<String>>,
+    pub each: Option<Spanned<String>>,
+}
+
+/// An alerting rule with the text of its notification.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Alert {
+    pub name: Spanned<String>,
+    /// A template for the query, in which `$threshold` stands for the threshold.
+    pub expr: Spanned<String>,
+    #[serde(rename = "for")]
+    pub duration: Spanned<String>,
+    pub severity: Severity,
+    pub threshold: Option<u32>,
+    /// The unit of the threshold.
+    pub unit: Option<String>,
+    pub summary: String,
+    pub impact: String,
+    pub command: String,
+    pub runbook: String,
+    /// The alerts that follow from this one. `*` stands for all alerts of the same node.
+    #[serde(default)]
+    pub suppresses: Vec<String>,
+    pub muted_during: Option<Maintenance>,
+    pub when: Option<Spanned<String>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    Critical,
+    Warning,
+    /// An event that is reported once, without a resolution.
+    Notice,
+}
+
+/// The planned work during which an alert does not start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Maintenance {
+    /// Any command that changes the cluster.
+    Changes,
+    /// Only `patch`, which reboots nodes.
+    Patch,
+}
+
+impl Monitoring {
+    /// Returns the errors that can be found without an inventory.
+    pub(super) fn check(&self, source: &Arc<Source>) -> Vec<Problem> {
+        let problem = |text: &Spanned<String>, message: String, help: &str| {
+            Problem::error(source, MONITORING_CODE, text.span(), message).help(help)
+        };
+        let jobs = self.metrics.iter().chain(&self.probes).map(|target| &target.job);
+        let names = jobs.chain(self.alerts.iter().map(|alert| &alert.name));
+        let invalid_names = names.filter(|name| !is_identifier(name.get_ref())).map(|name| {
+            let help = "start with a letter, and use only letters, digits and _";
+            problem(name, format!("{:?} is not a valid name", name.get_ref()), help)
+        });
+        let mut problems: Vec<Problem> = invalid_names.collect();
+        for Alert { name, expr, duration, threshold, .. } in &self.alerts {
+            if duration::parse(duration.get_ref()).is_none() {
+                let message = format!("`for` of the alert {name} is not a duration");
+                problems.push(problem(duration, message, &format!("write {}", duration::SYNTAX)));
+            }
+            if expr.get_ref().contains("$threshold") != threshold.is_some() {
+                let message = format!("the alert {name} has only one of `threshold` and `$threshold`");
+                problems.push(problem(expr, message, "set `threshold`, and write `$threshold` in `expr`"));
+            }
+        }
+        problems
+    }
+}
+
+fn is_identifier(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+}

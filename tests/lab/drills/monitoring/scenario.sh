@@ -1,0 +1,204 @@
+# shellcheck shell=bash
+# Runs in the lab's network, in a directory with this drill's cluster.toml. Arguments select the steps to run.
+here=$(dirname "${BASH_SOURCE[0]}")
+# shellcheck source=../scenario_helpers.sh
+. "$here/../scenario_helpers.sh"
+
+results=()
+report() { results+=("$*") && echo "$(date +%T) $*" >&2; }
+
+# within SECONDS COMMAND...: retries the command until it succeeds.
+within() {
+    local deadline=$((SECONDS + $1))
+    until "${@:2}" >/dev/null 2>&1; do
+        ((SECONDS < deadline)) || { "${@:2}"; return; }
+        sleep 2
+    done
+}
+
+# on_prometheus PATH [OPTION...]: requests a path from the Prometheus on node2.
+on_prometheus() {
+    lab enter node2 curl -q -K /etc/hacluster-monitoring/client.curl "${@:2}" "https://127.0.0.1:9090$1"
+}
+
+query() { on_prometheus /api/v1/query --data-urlencode "query=$1" | jq -c '.data.result[]'; }
+
+has_no() {
+    local series
+    series=$(query "$1") || return
+    [[ -z $series ]] || { echo "$1 returns $series" >&2 && return 1; }
+}
+
+has() { [[ -n $(query "$1") ]]; }
+is_quiet() { has 'ALERTS{alertname="Heartbeat"}' && has_no 'ALERTS{alertname!="Heartbeat"} or up == 0 or hacluster:maintenance'; }
+has_received() { [[ $(wc -l <mail.log) -ge $1 && $(wc -l <webhook.log) -ge $1 ]]; }
+
+# expect_messages [TITLE...]: compares the messages since the previous call with the titles.
+expect_messages() {
+    local expected mails hooks
+    expected=$(printf '%s\n' "$@")
+    mails=$(jq -r '.subject | sub("^\\[watched\\] "; "") | sub("^(CRITICAL|WARNING|NOTICE)"; "FIRING")' mail.log)
+    hooks=$(jq -r '.body | (.status | ascii_upcase) + ": " + .commonLabels.alertname
+        + (if .commonLabels.node then " on " + .commonLabels.node else "" end)' webhook.log)
+    forget_messages
+    [[ $mails == "$expected" && $hooks == "$expected" ]] && return
+    printf 'expected:\n%s\nmail:\n%s\nwebhook:\n%s\n' "$expected" "$mails" "$hooks" >&2
+    return 1
+}
+
+forget_messages() { cat mail.log >>earlier-mail.log && : >mail.log && : >webhook.log; }
+
+# expect_alert TITLE LIMIT FAULT REPAIR: expects one notification within LIMIT seconds of the fault, and one
+# resolution. The fault lasts until the alerts that it could cause in turn are due.
+expect_alert() {
+    local start delay
+    within 400 is_quiet
+    expect_messages
+    start=$(date +%s)
+    eval "$3"
+    within 300 has_received 1
+    delay=$(jq -s --argjson start "$start" 'map(.time) | max - $start | round' mail.log webhook.log)
+    sleep $((start + 260 > EPOCHSECONDS ? start + 260 - EPOCHSECONDS : 0))
+    eval "$4"
+    within 300 has_received 2
+    within 400 is_quiet
+    expect_messages "FIRING: $1" "RESOLVED: $1"
+    report "$1: $delay s"
+    ((delay <= $2))
+}
+
+install() {
+    local name
+    [[ -e secrets.toml ]] || hacluster secrets init
+    for name in heartbeat webhook slack pagerduty telegram ntfy; do
+        printf 'http://192.168.15.1:8080/%s' "$name" | hacluster secrets set "$name-url"
+    done
+    printf 'http://192.168.15.1:8081/' | hacluster secrets set closed-url
+    printf 'the-token' | hacluster secrets set token
+    apply
+    is_converged
+    within 400 is_quiet
+    prints 0 'none firing' hacluster status
+    expect_messages
+    test -s heartbeat.log
+}
+
+access_control() {
+    hacluster output ca_certificate >ca.crt
+    prints 22 401 curl -fsS --cacert ca.crt https://192.168.15.102:9090/api/v1/rules
+    prints 22 401 curl -fsS --cacert ca.crt https://192.168.15.102:9093/api/v2/alerts
+    prints 0 '<h2 id="NodeDown">' curl -fsS --cacert ca.crt -u "admin:$(hacluster output monitoring.password)" \
+        https://192.168.15.102:9090/user/runbook.html
+    prints 56 'certificate' lab enter node2 curl -fsS --cacert /etc/hacluster/pki/ca.crt https://192.168.15.101:9099/metrics
+}
+
+# Compares the metrics in the rules with those that Prometheus has scraped.
+metrics_exist() {
+    local missing
+    on_prometheus /api/v1/label/__name__/values | jq -r '.data[]' >scraped.txt
+    missing=$(on_prometheus /api/v1/rules | jq -r '.data.groups[].rules[].query' |
+        sed -E 's/"[^"]*"//g; s/hacluster:[a-z_]+//g; s/\{[^}]*\}//g; s/(by|on|ignoring|without|group_left|group_right) \([^)]*\)//g; s/[a-z_]+\(//g' |
+        grep -oE '\b[a-z]+_[A-Za-z0-9_]+' | sort -u | grep -vxFf scraped.txt | grep -vxFf "$here/unverified-metrics.txt" || :)
+    [[ -z $missing ]] || { echo "not scraped: $missing" >&2 && return 1; }
+    on_prometheus /api/v1/rules | jq -e '[.data.groups[].rules[].health] | unique == ["ok"]' >/dev/null
+}
+
+# Prints the proportional set size of a node's monitoring services in MB.
+memory_of() {
+    lab enter "$1" sh -c "for pid in \$(pgrep '^prometheus'); do cat /proc/\$pid/smaps_rollup; done" |
+        awk '/^Pss:/ { kib += $2 } END { printf "%d", kib * 1024 / 1e6 }'
+}
+
+memory() {
+    local monitoring other
+    monitoring=$(memory_of node2) other=$(memory_of node1)
+    report "memory: $monitoring MB on a monitoring node, $other MB on another"
+    ((0 < other && other <= 120 && monitoring <= 400))
+}
+
+receivers() {
+    local id
+    cp cluster.toml before.toml
+    cat "$here/other-receivers.toml" >>cluster.toml
+    apply
+    prints 2 'connection refused' hacluster alerts test
+    jq -es 'all(.body.attachments[0].title | contains("Test"))' slack.log
+    jq -es 'all(.body.routing_key == "the-token" and .body.payload.severity == "info")' pagerduty.log
+    jq -es 'all(.path == "/telegram/botthe-token/sendMessage" and .body.chat_id == "-100123")' telegram.log
+    jq -es 'all(.path | contains("template=yes"))' ntfy.log
+    jq -es 'length == 2 and all(.authorization == "Bearer the-token")' webhook.log
+    [[ $(cat slack.log pagerduty.log telegram.log ntfy.log | wc -l) == 8 ]]
+    mv before.toml cluster.toml
+    apply
+    prints 0 accepted hacluster alerts test
+    forget_messages
+
+    id=$(hacluster --json alerts silence DiskAlmostFull --node node1 --for 30m | jq -r 'select(.id).id')
+    prints 0 'alertname=DiskAlmostFull, node=node1' hacluster alerts
+    prints 0 'Ended the silence' hacluster alerts unsilence "$id"
+    prints 1 'no active silence' hacluster alerts unsilence "$id"
+}
+
+rolling_apply() {
+    within 400 is_quiet
+    sed -i 's/^parameters = { max_worker_processes = 8/parameters = { max_worker_processes = 9/' cluster.toml
+    apply
+    prints 0 9 hacluster psql -- -Atc 'SHOW max_worker_processes'
+    within 400 is_quiet
+    sleep 150
+    expect_messages
+}
+
+make_primary() { has "patroni_primary{node=\"$1\"} == 1" || hacluster switchover "$1" --auto-approve; }
+
+primary_killed() {
+    make_primary node1
+    expect_alert 'NodeDown on node1' 90 'lab kill node1' 'lab boot node1'
+    tail -n 2 earlier-mail.log | grep -q 'If node2 fails too'
+}
+
+# The replica is also a monitoring node, which must not report the others when it returns.
+replica_cut_off() {
+    make_primary node1
+    expect_alert 'NodeDown on node3' 90 'lab link node3 down' 'lab link node3 up'
+}
+
+monitoring_node_killed() { expect_alert 'NodeDown on node2' 90 'lab kill node2' 'lab boot node2'; }
+
+repository_down() {
+    expect_alert 'BackupRepositoryDown on nas' 200 'lab enter nas systemctl stop pgbackrest' 'lab enter nas systemctl start pgbackrest'
+}
+
+disk_full() {
+    lab enter node1 sh -c 'mkdir -p /mnt/data && mount -t tmpfs -o size=100m tmpfs /mnt/data'
+    expect_alert 'DiskAlmostFull on node1' 200 'lab enter node1 fallocate -l 86M /mnt/data/big' 'lab enter node1 rm /mnt/data/big'
+}
+
+redis_primary_killed() {
+    local node
+    node=$(query 'redis_instance_info{job="redis", role="master"}' | jq -r .metric.node)
+    expect_alert "RedisDown on $node" 200 \
+        "lab enter $node sh -c 'systemctl kill -s KILL redis-server; systemctl stop redis-server'" \
+        "lab enter $node systemctl start redis-server"
+}
+
+drill_command() {
+    within 400 is_quiet
+    hacluster drill kill-leader --confirm watched >drill.txt
+    report "$(grep -i alert drill.txt)"
+}
+
+idle() {
+    within 400 is_quiet
+    : >heartbeat.log
+    sleep 1800
+    expect_messages
+    (($(wc -l <heartbeat.log) >= 25))
+    report "no message and $(wc -l <heartbeat.log) heartbeats in 30 minutes"
+}
+
+touch mail.log webhook.log
+"$here/receivers.py" &
+trap 'kill $!' EXIT
+for step; do "$step"; done
+printf '%s; ' "${results[@]}"
