@@ -139,6 +139,7 @@ receivers() {
     prints 1 'no active silence' hacluster alerts unsilence "$id"
 }
 
+# Run this step after `idle`, because an apply mutes all alerts within 30 minutes of a change to the rules.
 rolling_apply() {
     within 400 is_quiet
     sed -i 's/^parameters = { max_worker_processes = 8/parameters = { max_worker_processes = 9/' cluster.toml
