@@ -129,10 +129,10 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
 #[test]
 fn unpinned_release_is_reported_by_validate() {
     let project = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
-    insta::assert_snapshot!(problem_lines(&project).join("\n"), @"HAC-W099 cluster.toml:30 https://github.com/k3s-io/k3s/releases/download/v1.36.9%2Bk3s1/k3s has no pinned checksum | run `hacluster pin`, which records the checksum in cluster.lock");
+    insta::assert_snapshot!(problem_lines(&project).join("\n"), @"HAC-E099 cluster.toml:30 https://github.com/k3s-io/k3s/releases/download/v1.36.9%2Bk3s1/k3s has no pinned checksum | run `hacluster pin`, which records the checksum in cluster.lock");
     let project =
         TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.3+k3s1\"\nairgap = true\n"));
-    insta::assert_snapshot!(problem_lines(&project).join("\n"), @"HAC-W099 cluster.toml:30 https://github.com/k3s-io/k3s/releases/download/v1.36.3%2Bk3s1/k3s-airgap-images-amd64.tar.zst has no pinned checksum | run `hacluster pin`, which records the checksum in cluster.lock");
+    insta::assert_snapshot!(problem_lines(&project).join("\n"), @"HAC-E099 cluster.toml:30 https://github.com/k3s-io/k3s/releases/download/v1.36.3%2Bk3s1/k3s-airgap-images-amd64.tar.zst has no pinned checksum | run `hacluster pin`, which records the checksum in cluster.lock");
 }
 
 #[test]

@@ -257,7 +257,6 @@ const CODES: &[(&str, &str)] = &[
         "HAC-E099",
         "A download is not pinned. Nodes accept a file only if a playbook or a valid cluster.lock gives its SHA-256 checksum.",
     ),
-    ("HAC-W099", "A download is not pinned yet. `plan` and `apply` fail until you run `hacluster pin`."),
     (
         "HAC-E100",
         "Kubernetes objects must come from exactly one source and have a name that Kubernetes accepts.",

@@ -73,22 +73,13 @@ pub(crate) fn invalid_repositories(resources: &[Resource]) -> Vec<Problem> {
     problems
 }
 
-/// Returns the error of an invalid lock file, or else a warning for each version that awaits `hacluster pin`.
-pub(crate) fn lock_problems(workspace: &Workspace) -> Vec<Problem> {
-    unlocked_downloads(workspace, |location, message| {
-        Problem::error(&location.source, "HAC-W099", location.span.clone(), message).warning()
-    })
-}
-
 /// Fails if the lock file is invalid, or if a version awaits `hacluster pin`.
 pub(crate) fn check_locked(workspace: &Workspace) -> Result<(), Problems> {
-    let problems = unlocked_downloads(workspace, |location, message| {
-        Problem::error(&location.source, "HAC-E099", location.span.clone(), message)
-    });
-    Problems::check(problems).map(drop)
+    Problems::check(lock_problems(workspace)).map(drop)
 }
 
-fn unlocked_downloads(workspace: &Workspace, report: fn(&SourceLocation, String) -> Problem) -> Vec<Problem> {
+/// Returns the error of an invalid lock file, or else an error for each version that awaits `hacluster pin`.
+pub(crate) fn lock_problems(workspace: &Workspace) -> Vec<Problem> {
     if let Err(problem) = LockFile::read(&workspace.file) {
         return vec![problem];
     }
@@ -103,7 +94,8 @@ fn unlocked_downloads(workspace: &Workspace, report: fn(&SourceLocation, String)
         let written = |path: &str| workspace.inventory.written(path);
         let location = written(&format!("{playbook}.version")).or_else(|| written(playbook));
         let message = format!("{} has no pinned checksum", file.url);
-        let problem = report(location.as_ref().unwrap_or(&resource.location), message);
+        let SourceLocation { source, span } = location.as_ref().unwrap_or(&resource.location);
+        let problem = Problem::error(source, "HAC-E099", span.clone(), message);
         Some(problem.help("run `hacluster pin`, which records the checksum in cluster.lock"))
     };
     workspace.resources.iter().filter_map(problem).collect()
@@ -129,7 +121,9 @@ mod tests {
         let (inventory, resources) =
             expand_with_versions("postgresql-17 = \"17.6-0+deb13u1\"\n\"etcd-sever\" = \"3.5.16-4\"\n");
         let [problem] = &unused_version_pins(&inventory, &resources)[..] else { panic!("not one problem") };
-        insta::assert_snapshot!(problem, @r#"cluster.toml:121:2: error[HAC-E043]: `packages.versions.etcd-sever` has no effect: no step installs "etcd-sever""#);
+        insta::assert_snapshot!(problem.message, @r#"`packages.versions.etcd-sever` has no effect: no step installs "etcd-sever""#);
+        let last_line = inventory.source().text.lines().count();
+        assert!(problem.to_string().starts_with(&format!("cluster.toml:{last_line}:2: error[HAC-E043]")));
         assert_eq!(problem.help.as_deref(), Some("did you mean \"etcd-server\"?"));
         let pinned = |r: &&Resource| matches!(&r.kind, Kind::Package(p) if p.version.as_deref() == Some("17.6-0+deb13u1"));
         let found: Vec<&str> = resources.iter().filter(pinned).map(|r| r.id.as_str()).collect();

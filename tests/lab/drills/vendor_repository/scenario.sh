@@ -70,7 +70,7 @@ start_vendor() {
 
 pin_releases() {
     declare_tool 1.0 "$vendor"
-    prints 0 HAC-W099 hacluster validate
+    prints 1 HAC-E099 hacluster validate
     prints 1 'hacluster pin' apply
     prints 1 'certificate' env -u CURL_CA_BUNDLE hacluster pin
     declare_tool 9.9 "$vendor"
