@@ -27,6 +27,7 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "hosts trust" | "node remove" | "node drain" | "ssh" => &["node1"],
         "drill" => &["kill-leader"],
         "exec" => &["true"],
+        "alerts silence" | "alerts unsilence" => &["NodeDown"],
         "restore" => &["latest"],
         "import dump" | "import replicate" => &["postgresql://shop@127.0.0.1/shop"],
         "k3s-snapshot restore" => &["etcd-snapshot-node1-1797857942"],

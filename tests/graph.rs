@@ -45,10 +45,12 @@ fn component_graph_renders_in_every_format() {
         "postgres timescaledb",
         "base leader-placement",
         "pki leader-placement",
+        "base replica-wakeup",
+        "pki replica-wakeup",
     ];
     assert_eq!(edges, expected, "{dot}");
     let mermaid = render("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 nodes, "), "{mermaid}");
     let svg = render("svg");
-    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (9, 11), "{svg}");
+    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (10, 13), "{svg}");
 }
