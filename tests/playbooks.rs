@@ -8,6 +8,7 @@
 mod alerts;
 mod backup;
 mod certificate_names;
+mod dashboards;
 mod databases;
 mod declarations;
 mod dns;

@@ -1,5 +1,5 @@
-//! Expansion of the `[[metrics]]`, `[[probe]]` and `[[alert]]` tables into the template variables
-//! `computed.metrics`, `computed.probes` and `computed.alerts`.
+//! Expansion of the `[[metrics]]`, `[[probe]]`, `[[alert]]` and `[[dashboard]]` tables into the template
+//! variables `computed.metrics`, `computed.probes`, `computed.alerts` and `computed.dashboards`.
 
 use minijinja::value::Value;
 use serde::Serialize;
@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use toml::Spanned;
 
 use super::expansion::{Expansion, location, with_item};
-use crate::playbook::{Alert, MONITORING_CODE, Playbook, Target};
+use crate::playbook::{Alert, DASHBOARD_CODE, Dashboard, MONITORING_CODE, Playbook, Target};
 use crate::problem::{Problem, Problems};
 
 /// The declarations of all playbooks that run on some node.
@@ -16,10 +16,11 @@ pub(super) struct Declared {
     metrics: Vec<Json>,
     probes: Vec<Json>,
     alerts: Vec<Json>,
+    dashboards: Vec<Json>,
 }
 
 impl Declared {
-    /// Evaluates targets on every node of a playbook, and alerts on its first node.
+    /// Evaluates targets on every node of a playbook, and alerts and dashboards on its first node.
     pub(super) fn collect(
         expansion: &Expansion<'_>,
         playbooks: &[Playbook],
@@ -35,6 +36,7 @@ impl Declared {
                 declared.add_targets(&scope, host)?;
                 if std::mem::take(&mut is_first) {
                     declared.add_alerts(&scope)?;
+                    declared.add_dashboards(&scope)?;
                 }
             }
         }
@@ -77,6 +79,29 @@ impl Declared {
         }
         Ok(())
     }
+
+    fn add_dashboards(&mut self, scope: &Scope<'_>) -> Result<(), Problems> {
+        for Dashboard { name, title, template, panels, when } in &scope.playbook.monitoring().dashboards {
+            if !scope.is_enabled(when.as_ref(), &scope.context)? {
+                continue;
+            }
+            if self.dashboards.iter().any(|other| other["name"] == **name.get_ref()) {
+                let message = format!("two dashboards are named {name}");
+                let problem = Problem::error(&scope.playbook.source, DASHBOARD_CODE, name.span(), message);
+                return Err(problem.help("give each dashboard a unique name").into());
+            }
+            let mut shown = Vec::new();
+            for panel in panels {
+                if scope.is_enabled(panel.when.as_ref(), &scope.context)? {
+                    shown.push(panel);
+                }
+            }
+            let (name, title) = (name.get_ref(), title.as_ref().unwrap_or(name.get_ref()));
+            self.dashboards
+                .push(json!({ "name": name, "title": title, "template": template, "panels": shown }));
+        }
+        Ok(())
+    }
 }
 
 /// A playbook on one node.
@@ -107,7 +132,6 @@ impl Scope<'_> {
                 self.problem(&target.url, format!("{url:?} is not a valid URL")).help(help)
             })?;
             endpoint["job"] = json!(target.job.get_ref());
-            endpoint["dashboard"] = json!(target.dashboard);
             let password = target.password.as_ref().map(|password| self.render(password, &context));
             endpoint["password"] = json!(password.transpose()?);
             endpoints.push(endpoint);

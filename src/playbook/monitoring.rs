@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
+use super::dashboard::Dashboard;
 use crate::duration;
 use crate::problem::Problem;
 use crate::span::Source;
@@ -18,6 +19,7 @@ pub struct Monitoring {
     pub metrics: Vec<Target>,
     pub probes: Vec<Target>,
     pub alerts: Vec<Alert>,
+    pub dashboards: Vec<Dashboard>,
 }
 
 /// A metrics endpoint on a node, or an address that is probed from the monitoring nodes.
@@ -28,8 +30,6 @@ pub struct Target {
     pub url: Spanned<String>,
     /// A template for the reference to the secret with which the user `admin` logs in.
     pub password: Option<Spanned<String>>,
-    /// The name of the template that renders the job's dashboard.
-    pub dashboard: Option<String>,
     pub when: Option<Spanned<String>>,
     pub each: Option<Spanned<String>>,
 }
@@ -90,6 +90,7 @@ impl Monitoring {
             problem(name, format!("{:?} is not a valid name", name.get_ref()), help)
         });
         let mut problems: Vec<Problem> = invalid_names.collect();
+        problems.extend(self.dashboards.iter().filter_map(|dashboard| dashboard.check(source)));
         for Alert { name, expr, duration, threshold, .. } in &self.alerts {
             if duration::parse(duration.get_ref()).is_none() {
                 let message = format!("`for` of the alert {name} is not a duration");

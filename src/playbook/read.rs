@@ -10,6 +10,7 @@ use serde::de::{IgnoredAny, IntoDeserializer};
 use toml::Spanned;
 
 use super::check::check_steps;
+use super::dashboard::Dashboard;
 use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
 use super::monitoring::{Alert, Monitoring, Target};
 use super::output::RawOutput;
@@ -30,8 +31,19 @@ const EXPECTED_FILE: ExpectedFile = ExpectedFile { what: "a playbook", start: PL
 
 /// The list includes the deprecated names `cause` and `refuse`, because names are translated only after the
 /// syntax check.
-const REPEATED_TABLES: &[&str] =
-    &["step", "diagnosis", "output", "port", "validation", "metrics", "probe", "alert", "cause", "refuse"];
+const REPEATED_TABLES: &[&str] = &[
+    "step",
+    "diagnosis",
+    "output",
+    "port",
+    "validation",
+    "metrics",
+    "probe",
+    "alert",
+    "dashboard",
+    "cause",
+    "refuse",
+];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -49,6 +61,8 @@ struct Document {
     probe: Vec<Target>,
     #[serde(default)]
     alert: Vec<Alert>,
+    #[serde(default)]
+    dashboard: Vec<Dashboard>,
     // The following tables are ignored here, because `inventory::declaration` reads them.
     #[serde(default, rename = "settings")]
     _settings: IgnoredAny,
@@ -177,7 +191,8 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
         Problem::error(source, "HAC-E082", entry.span(), "`match` of this diagnosis is empty")
             .help("set `match` to a part of the error output")
     }));
-    let monitoring = Monitoring { metrics: document.metrics, probes: document.probe, alerts: document.alert };
+    let Document { metrics, probe: probes, alert: alerts, dashboard: dashboards, .. } = document;
+    let monitoring = Monitoring { metrics, probes, alerts, dashboards };
     problems.extend(monitoring.check(source));
     Problems::check(problems)?;
     let diagnoses = document.diagnosis.into_iter().map(Spanned::into_inner).collect();

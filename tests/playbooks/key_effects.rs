@@ -52,6 +52,7 @@ restrict = [{ port = 6379 }]
 /// The tables that turn monitoring on. They are kept apart because they double the time to expand an inventory.
 const MONITORING_TABLES: &str = r#"
 monitoring = { enabled = true }
+grafana = { enabled = true }
 receiver = [{ type = "email", to = ["ops@example.org"], smtp = "mail.example.org" }]
 "#;
 
@@ -186,7 +187,8 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 13] = [
+const SECRET_NAMES: [&str; 14] = [
+    "grafana-password",
     "monitoring-password",
     "monitoring-exporter_password",
     "postgres-app",

@@ -25,6 +25,7 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "backup/rclone.conf.j2" => by_line(|line| ini(&line.replace("%(type)s", "s3"))),
         _ if extension == "password" => vec![text.trim().to_owned()],
         "monitoring/redis.env.j2" => by_line(shell_words),
+        "grafana/datasources.yaml.j2" => yaml(text).iter().map(|value| grafana_provisioning(value)).collect(),
         _ if ["yaml", "yml", "json"].contains(&extension) || template == "pihole/login.j2" => yaml(text),
         _ if template == "sh" || text.starts_with("#!/bin/") => by_line(shell_words),
         // Any other format is safe only for values without special characters.
@@ -60,6 +61,11 @@ fn yaml(text: &str) -> Vec<String> {
         }
     }
     values
+}
+
+/// Reads `$$` as `$`. Any other `$` starts a variable.
+fn grafana_provisioning(value: &str) -> String {
+    value.split("$$").map(|part| part.replace('$', &INTERPRETED.to_string())).collect::<Vec<_>>().join("$")
 }
 
 fn percent_decode(text: &str) -> String {

@@ -8,8 +8,9 @@ use hacluster::resource::Kind;
 use super::{Cluster, inventory_with_every_component};
 
 /// The services whose restart neither interrupts a client nor affects a quorum.
-const UNPROTECTED: [&str; 5] = [
+const UNPROTECTED: [&str; 6] = [
     "chrony.service",
+    "grafana-server.service",
     "prometheus-node-exporter.service",
     "prometheus-postgres-exporter.service",
     "ssh.service",

@@ -103,6 +103,7 @@ mod storm_faults;
 mod address_conflicts;
 mod switchover;
 mod synchronous;
+mod telemetry;
 mod timescaledb;
 mod diagnostics;
 mod restore_tests;
@@ -194,6 +195,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     redis_standby::DRILLS,
     vendor_repository::DRILLS,
     monitoring::DRILLS,
+    telemetry::DRILLS,
     dirty::DRILLS,
     killed::DRILLS,
     address_conflicts::DRILLS,

@@ -1,0 +1,39 @@
+//! Drills of Grafana, central logs and traces. Each scenario is a shell script in this directory.
+
+use crate::command::Result;
+use crate::lab::{repository_root, seconds};
+use crate::runner::{Drill, Tier};
+use crate::stage::{Stage, StartState};
+
+const GRAFANA: Drill = Drill {
+    name: "grafana",
+    cases: &[],
+    tier: Tier::Full,
+    start_state: StartState::Fresh,
+    modifies_hosts: true,
+    expected: "a stand-in for Grafana is installed; every data source and panel query works",
+    run: |stage| {
+        add_packages(stage, GRAFANA_PACKAGES)?;
+        run_scenario(stage, "grafana.sh")
+    },
+};
+
+pub const DRILLS: &[Drill] = &[GRAFANA];
+
+const GRAFANA_PACKAGES: &str = "gpg prometheus promtool prometheus-alertmanager prometheus-exporter-exporter \
+    prometheus-blackbox-exporter whois";
+
+fn add_packages(stage: &Stage, names: &str) -> Result {
+    let arguments: Vec<&str> = ["packages"].into_iter().chain(names.split(' ')).collect();
+    stage.lab.run(seconds(600), &arguments).map(drop)
+}
+
+fn run_scenario(stage: &mut Stage, scenario: &str) -> Result<String> {
+    let cache = stage.lab.cache.to_string_lossy();
+    let inventory = include_str!("cluster.toml").replace("~/.cache/hacluster-lab", &cache);
+    stage.workdir.write("cluster.toml", &inventory)?;
+    let dir = repository_root().join("tests/lab");
+    let script = format!("PATH='{0}':$PATH bash '{0}/drills/telemetry/{scenario}'", dir.display());
+    let output = stage.workdir.shell(&stage.lab, seconds(1800), &script)?.run()?.ok()?;
+    Ok(output.stdout.lines().last().unwrap_or_default().to_owned())
+}
