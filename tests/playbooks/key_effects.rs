@@ -53,6 +53,7 @@ restrict = [{ port = 6379 }]
 const MONITORING_TABLES: &str = r#"
 monitoring = { enabled = true }
 grafana = { enabled = true }
+logs = { enabled = true }
 receiver = [{ type = "email", to = ["ops@example.org"], smtp = "mail.example.org" }]
 "#;
 
@@ -187,7 +188,8 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 14] = [
+const SECRET_NAMES: [&str; 15] = [
+    "logs-password",
     "grafana-password",
     "monitoring-password",
     "monitoring-exporter_password",

@@ -1,11 +1,9 @@
 # shellcheck shell=bash
 # Grafana is a stand-in, which a signed repository of the lab serves. Its data sources are real.
 here=$(dirname "${BASH_SOURCE[0]}")
-# shellcheck source=../scenario_helpers.sh
-. "$here/../scenario_helpers.sh"
-umask 022
+# shellcheck source=common.sh
+. "$here/common.sh"
 export GNUPGHOME=$PWD/gnupg
-PASSWORD="a \$HOME \"b\" #;\\'"
 
 build_package() {
     install -D "$here/grafana_package/grafana.py" package/usr/share/grafana/bin/grafana
@@ -17,7 +15,7 @@ build_package() {
 
 start_repository() {
     local index
-    index=main/binary-$(dpkg --print-architecture)/Packages
+    index=main/binary-$ARCH/Packages
     mkdir -p site/pool "site/dists/stable/${index%/*}" && mkdir -m 0700 gnupg
     build_package
     gpg --batch --quiet --passphrase '' --quick-generate-key lab@example.org ed25519 sign never
@@ -27,7 +25,7 @@ start_repository() {
         "$(date -Ru)" "$(sha256sum <"$index" | cut -c1-64)" "$(stat -c %s "$index")" "$index" | gpg --clearsign >InRelease)
     python3 -m http.server --bind 192.168.15.1 --directory site 8081 >/dev/null 2>&1 &
     server=$!
-    trap 'kill "$server"; gpgconf --kill gpg-agent; rm -rf site package gnupg playbooks templates' EXIT
+    trap 'kill "$server"; gpgconf --kill gpg-agent; rm -rf site package gnupg playbooks templates bundle cluster.lock' EXIT
     eventually curl -fsS -o /dev/null http://192.168.15.1:8081/gpg.key
 }
 
@@ -42,15 +40,17 @@ user = [{ name = "grafana", instance = "timescaledb", member_of = ["pg_read_all_
 [timescaledb]
 [monitoring]
 hosts = ["node1"]
+[logs]
 [grafana]
 timescaledb_user = "grafana"
 repository = "http://192.168.15.1:8081"
 fingerprint = "$(gpg --with-colons --list-keys | awk -F: '$1 == "fpr" { print $10 }')"
 END
-    for name in reader monitoring-password; do printf %s "$PASSWORD" | hacluster secrets set "$name"; done
+    bundle_victoria_logs
+    for name in reader monitoring-password logs-password; do printf %s "$PASSWORD" | hacluster secrets set "$name"; done
 }
 
-log_in() { curl -fsS --cacert <(hacluster output ca_certificate) -u "admin:$1" "$(hacluster output grafana.node1.url)/api/user"; }
+log_in() { https -u "admin:$1" "$(hacluster output grafana.node1.url)/api/user"; }
 query_data_sources() { lab sh node1 'cd / && runuser -u grafana python3 -' <"$here/query_data_sources.py"; }
 started_at() { lab sh node1 systemctl show -p ActiveEnterTimestampMonotonic grafana-server; }
 
@@ -64,7 +64,7 @@ install_grafana() {
     apply
     is_converged
     log_in "$(hacluster output grafana.password)"
-    eventually prints 0 'Prometheus TimescaleDB' query_data_sources
+    eventually prints 0 'Prometheus Logs TimescaleDB' query_data_sources
     prints 0 'exported.json nodes.json overview.json postgresql.json replication.json shop.json' \
         lab sh node1 'ls /etc/grafana/hacluster-dashboards | xargs'
     lab sh node1 dpkg-reconfigure grafana

@@ -14,18 +14,36 @@ const GRAFANA: Drill = Drill {
     expected: "a stand-in for Grafana is installed; every data source and panel query works",
     run: |stage| {
         add_packages(stage, GRAFANA_PACKAGES)?;
+        build_programs(stage, &["victoria-logs"])?;
         run_scenario(stage, "grafana.sh")
     },
 };
 
-pub const DRILLS: &[Drill] = &[GRAFANA];
+pub const DRILLS: &[Drill] = &[
+    GRAFANA,
+    Drill {
+        name: "central-logs",
+        expected: "every journal arrives in VictoriaLogs, also after an outage; queries need the password",
+        run: |stage| {
+            add_packages(stage, "systemd-journal-remote")?;
+            build_programs(stage, &["victoria-logs"])?;
+            run_scenario(stage, "logs.sh")
+        },
+        ..GRAFANA
+    },
+];
 
 const GRAFANA_PACKAGES: &str = "gpg prometheus promtool prometheus-alertmanager prometheus-exporter-exporter \
-    prometheus-blackbox-exporter whois";
+    prometheus-blackbox-exporter whois systemd-journal-remote";
 
 fn add_packages(stage: &Stage, names: &str) -> Result {
     let arguments: Vec<&str> = ["packages"].into_iter().chain(names.split(' ')).collect();
     stage.lab.run(seconds(600), &arguments).map(drop)
+}
+
+/// Builds the programs in advance, because a scenario runs in the lab's network and cannot download modules.
+fn build_programs(stage: &Stage, names: &[&str]) -> Result {
+    names.iter().try_for_each(|name| stage.lab.run(seconds(3600), &["program", name]).map(drop))
 }
 
 fn run_scenario(stage: &mut Stage, scenario: &str) -> Result<String> {

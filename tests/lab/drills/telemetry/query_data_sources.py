@@ -18,6 +18,7 @@ Source = dict[str, Any]
 # A request of each type of data source, and a part of its response.
 REQUESTS = {
     "prometheus": ("/api/v1/query?query=up", b'"node":"node1"'),
+    "victoriametrics-logs-datasource": ("/select/logsql/query?query=*&limit=1", b'"_msg"'),
 }
 
 
