@@ -154,6 +154,8 @@ pub(crate) fn inventory_with_every_component() -> String {
     inventory["ssh"].as_table_mut().unwrap().retain(|key, _| !["key", "known_hosts"].contains(&key));
     // A registry password is a secret that the user must enter first.
     inventory["k3s"].as_table_mut().unwrap().remove("registry");
+    // These tables need cluster.lock.
+    inventory.retain(|table, _| !["logs", "traces"].contains(&table));
     inventory.to_string()
 }
 

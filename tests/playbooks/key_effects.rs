@@ -54,6 +54,7 @@ const MONITORING_TABLES: &str = r#"
 monitoring = { enabled = true }
 grafana = { enabled = true }
 logs = { enabled = true }
+traces = { enabled = true }
 receiver = [{ type = "email", to = ["ops@example.org"], smtp = "mail.example.org" }]
 "#;
 
@@ -188,7 +189,8 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 15] = [
+const SECRET_NAMES: [&str; 16] = [
+    "traces-password",
     "logs-password",
     "grafana-password",
     "monitoring-password",

@@ -7,11 +7,27 @@ build_victoria_logs() {
     mv victoria-logs program
 }
 
+# Jaeger 2.12.0, without the files of its web interface. `go install` refuses the module's `replace` directive.
+build_jaeger() {
+    go mod init lab
+    go get -tool github.com/jaegertracing/jaeger/cmd/jaeger@v1.75.0
+    go build -o program github.com/jaegertracing/jaeger/cmd/jaeger
+}
+
+build_otelcol() {
+    cp "$LAB/otelcol/main.go" .
+    go mod init otelcol
+    go get go.opentelemetry.io/collector/{otelcol,service,exporter/otlpexporter,receiver/otlpreceiver}@v0.165.0 \
+        go.opentelemetry.io/collector/processor/{batch,memorylimiter}processor@v0.165.0 \
+        go.opentelemetry.io/collector/confmap/provider/{env,file}provider@v1.71.0
+    go build -mod=mod -o program .
+}
+
 # ensure_program NAME: prints the path of the program, and builds it first if necessary.
 ensure_program() {
     local recipe=build_${1//-/_} path one work=$IMAGES/program-building
-    [[ " victoria-logs " == *" $1 "* ]] || die "lab program: unknown program $1"
-    path=$IMAGES/program-$1-$(declare -f "$recipe" | sha256sum | cut -c1-16)
+    [[ " victoria-logs jaeger otelcol " == *" $1 "* ]] || die "lab program: unknown program $1"
+    path=$IMAGES/program-$1-$({ declare -f "$recipe"; [[ $1 != otelcol ]] || cat "$LAB/otelcol/main.go"; } | sha256sum | cut -c1-16)
     mkdir -p "$IMAGES"
     exec {one}>"$IMAGES/program.lock"
     flock "$one"

@@ -24,6 +24,13 @@ bundle_victoria_logs() {
         "https://github.com/VictoriaMetrics/VictoriaLogs/releases/download/v1.52.0/victoria-logs-linux-$ARCH-v1.52.0.tar.gz"
 }
 
+bundle_trace_programs() {
+    bundle_program jaeger "jaeger-2.20.0-linux-$ARCH/jaeger" \
+        "https://github.com/jaegertracing/jaeger/releases/download/v2.20.0/jaeger-2.20.0-linux-$ARCH.tar.gz"
+    bundle_program otelcol otelcol \
+        "https://github.com/open-telemetry/opentelemetry-collector-releases/releases/download/v0.165.0/otelcol_0.165.0_linux_$ARCH.tar.gz"
+}
+
 declare_no_database() { printf '[etcd]\nenabled = false\n[postgres]\nenabled = false\n' >>cluster.toml; }
 
 https() { curl -fsS -m 20 --cacert <(hacluster output ca_certificate) "$@"; }

@@ -41,12 +41,14 @@ user = [{ name = "grafana", instance = "timescaledb", member_of = ["pg_read_all_
 [monitoring]
 hosts = ["node1"]
 [logs]
+[traces]
 [grafana]
 timescaledb_user = "grafana"
 repository = "http://192.168.15.1:8081"
 fingerprint = "$(gpg --with-colons --list-keys | awk -F: '$1 == "fpr" { print $10 }')"
 END
     bundle_victoria_logs
+    bundle_trace_programs
     for name in reader monitoring-password logs-password; do printf %s "$PASSWORD" | hacluster secrets set "$name"; done
 }
 
@@ -64,10 +66,11 @@ install_grafana() {
     apply
     is_converged
     log_in "$(hacluster output grafana.password)"
-    eventually prints 0 'Prometheus Logs TimescaleDB' query_data_sources
+    eventually prints 0 'Prometheus Logs Traces TimescaleDB' query_data_sources
     prints 0 'exported.json nodes.json overview.json postgresql.json replication.json shop.json' \
         lab sh node1 'ls /etc/grafana/hacluster-dashboards | xargs'
     lab sh node1 dpkg-reconfigure grafana
+    eventually log_in "$(hacluster output grafana.password)"
     is_converged
 }
 

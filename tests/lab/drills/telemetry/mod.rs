@@ -14,7 +14,7 @@ const GRAFANA: Drill = Drill {
     expected: "a stand-in for Grafana is installed; every data source and panel query works",
     run: |stage| {
         add_packages(stage, GRAFANA_PACKAGES)?;
-        build_programs(stage, &["victoria-logs"])?;
+        build_programs(stage, &["victoria-logs", "jaeger", "otelcol"])?;
         run_scenario(stage, "grafana.sh")
     },
 };
@@ -28,6 +28,15 @@ pub const DRILLS: &[Drill] = &[
             add_packages(stage, "systemd-journal-remote")?;
             build_programs(stage, &["victoria-logs"])?;
             run_scenario(stage, "logs.sh")
+        },
+        ..GRAFANA
+    },
+    Drill {
+        name: "traces",
+        expected: "spans that are sent over OTLP arrive in Jaeger; queries need the password",
+        run: |stage| {
+            build_programs(stage, &["jaeger", "otelcol"])?;
+            run_scenario(stage, "traces.sh")
         },
         ..GRAFANA
     },

@@ -19,6 +19,7 @@ Source = dict[str, Any]
 REQUESTS = {
     "prometheus": ("/api/v1/query?query=up", b'"node":"node1"'),
     "victoriametrics-logs-datasource": ("/select/logsql/query?query=*&limit=1", b'"_msg"'),
+    "jaeger": ("/api/services", b'"errors":null'),
 }
 
 
