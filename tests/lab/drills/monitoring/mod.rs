@@ -23,7 +23,7 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "monitoring-healthy",
         expected: "a rolling apply and 30 idle minutes send nothing; every receiver accepts a test",
-        run: |stage| run(stage, "access_control metrics_exist receivers idle rolling_apply memory"),
+        run: |stage| run(stage, "access_control metrics_exist receivers idle panels rolling_apply memory"),
         ..FAULTS
     },
 ];

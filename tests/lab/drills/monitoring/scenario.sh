@@ -103,6 +103,8 @@ metrics_exist() {
     on_prometheus /api/v1/rules | jq -e '[.data.groups[].rules[].health] | unique == ["ok"]' >/dev/null
 }
 
+panels() { python3 "$here/../../check_panels.py" node2; }
+
 # Prints the proportional set size of a node's monitoring services in MB.
 memory_of() {
     lab enter "$1" sh -c "for pid in \$(pgrep '^prometheus'); do cat /proc/\$pid/smaps_rollup; done" |
