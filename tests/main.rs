@@ -10,6 +10,7 @@ mod cli;
 mod cli_reference;
 mod compat;
 mod explain;
+mod failure_domains;
 mod flags;
 mod graph;
 mod inventory;

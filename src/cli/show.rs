@@ -106,6 +106,8 @@ pub struct ExplainArgs {
     #[arg(value_parser = parse_topic)]
     pub topic: Topic,
     /// With `faults`: show the effect of losing these nodes, such as node1,nas.
+    ///
+    /// A failure domain, such as `site=office`, stands for all its nodes.
     #[arg(long, value_name = "NODES", value_delimiter = ',')]
     pub without: Vec<String>,
     /// With `faults`: also write this HTML file, readable only by you.

@@ -128,6 +128,12 @@ table! {
         tags: Vec<Name>;
         /// roles to add; prefix a role with - to remove it
         roles: Vec<RoleChange>;
+        /// failure domain: the building or data center; defaults to the `[[site]]` if any node sets this key
+        site: Option<Name>;
+        /// failure domain: the physical machine, if the node is a virtual machine or container
+        hypervisor: Option<Name>;
+        /// failure domain: the circuit or UPS that powers the node
+        power_feed: Option<Name>;
         /// failover priority among equally up-to-date replicas; the highest wins, and 0 is never promoted
         failover_priority: u8 = 100;
         /// never a synchronous standby, and therefore never promoted automatically in synchronous mode
@@ -174,6 +180,12 @@ table! {
         tags: Vec<Name>;
         /// roles to add; prefix a role with - to remove it
         roles: Vec<RoleChange>;
+        /// failure domain: the building or data center; defaults to the `[[site]]` if any node sets this key
+        site: Option<Name>;
+        /// failure domain: the physical machine, if the node is a virtual machine or container
+        hypervisor: Option<Name>;
+        /// failure domain: the circuit or UPS that powers the node
+        power_feed: Option<Name>;
     }
 }
 

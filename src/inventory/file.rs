@@ -8,6 +8,7 @@ use crate::problem::{Problem, Severity};
 use crate::span::{Source, SourceLocation};
 
 use super::context;
+use super::failure_domain::{FailureDomain, group_by_domain};
 use super::host::{Host, hosts};
 use super::legacy::Legacy;
 use super::quorum::Votes;
@@ -69,6 +70,13 @@ impl Inventory {
     /// TrueNAS system that runs it.
     pub fn hosts(&self) -> Vec<Host> {
         hosts(&self.tables)
+    }
+
+    /// Returns the declared failure domains, the widest kind first.
+    pub fn failure_domains(&self) -> Vec<FailureDomain> {
+        let hosts = self.hosts();
+        let names: Vec<_> = hosts.iter().map(|host| (host.name.as_str(), &host.failure_domains)).collect();
+        group_by_domain(&names)
     }
 
     /// Returns the etcd votes of each node.

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
+use super::failure_domain::{DomainNames, domain_names};
 use super::jump::JumpHost;
 use super::port_map::member_port;
 use super::role::NodeAttributes;
@@ -37,6 +38,7 @@ pub struct Host {
     pub address: Ipv4Addr,
     pub roles: Vec<&'static str>,
     pub tags: Vec<Name>,
+    pub failure_domains: DomainNames,
     pub etcd_members: Vec<EtcdMember>,
     pub is_nas: bool,
     pub failover_priority: u8,
@@ -99,8 +101,10 @@ fn node(tables: &Tables, index: usize) -> Host {
     let seat = NodeAttributes { name: &node.name, tags: &tags, address: node.address, index, is_nas: false };
     let roles = roles(tables, &seat, &node.roles);
     let votes = u32::from(roles.contains(&"etcd"));
+    let domains = [&node.site, &node.power_feed, &node.hypervisor].map(Option::as_ref);
     Host {
         name: node.name.to_string(),
+        failure_domains: domain_names(tables, node.address, domains),
         address: node.address,
         etcd_members: members(tables, &node.name, node.address, votes, false),
         roles,
@@ -128,8 +132,10 @@ fn nas(tables: &Tables, index: usize) -> Host {
     // With `runs_on`, the SSH settings and the interface in `[truenas]` apply to TrueNAS itself. The NAS node
     // keeps the settings that hacluster created it with.
     let is_app = nas.runs_on.is_some();
+    let domains = [&nas.site, &nas.power_feed, &nas.hypervisor].map(Option::as_ref);
     Host {
         name: nas.name.to_string(),
+        failure_domains: domain_names(tables, nas.address, domains),
         address: nas.address,
         etcd_members: members(tables, &nas.name, nas.address, votes, true),
         roles,
@@ -165,6 +171,7 @@ fn truenas_host(tables: &Tables, address: Ipv4Addr, index: usize) -> Host {
         etcd_members: Vec::new(),
         roles: vec![TRUENAS],
         tags: Vec::new(),
+        failure_domains: DomainNames::new(),
         is_nas: false,
         failover_priority: 0,
         nosync: false,

@@ -13,6 +13,7 @@ use super::redacted_fields::redact_field;
 use super::snapshot::{FetchedContents, PlanSnapshot};
 use crate::plan::{Assessment, CURRENT_AFTER_PREFIX, ForeignStatus};
 use crate::redact::redact_text;
+use crate::registry::sections::fault_tolerance;
 use crate::report::diff;
 use crate::report::plan::{
     ActionKind, DeferredHost, PlanReport, PlannedAction, SelectionSummary, UnselectedChange,
@@ -61,6 +62,7 @@ impl<'a> PlanReportBuilder<'a> {
             components: self.workspace.components(|_| true),
             effects: self.snapshot.effects.iter().cloned().chain(lost).collect(),
             remarks: remarks.collect(),
+            domains: fault_tolerance(&self.workspace.inventory, Vec::new()).domains,
             selection: self.selection(),
             deferred: self.deferred(),
             hosts: self.reachable_hosts(),

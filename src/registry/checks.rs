@@ -11,6 +11,7 @@ use crate::component::pgbouncer::checks as pgbouncer;
 use crate::component::postgres::checks as postgres;
 use crate::component::service_parameters;
 use crate::inventory::Inventory;
+use crate::inventory::check::failure_domains;
 use crate::inventory::check::free::FreeAddresses;
 use crate::inventory::check::{
     acknowledged, addresses, cluster, components, firewall, jump, limits, names, ports, references, sites,
@@ -46,6 +47,9 @@ const RULES: &[Rule] = &[
     sites::duplicate_names,
     sites::overlapping_subnets,
     sites::candidates_outside_vip_lan,
+    failure_domains::lost_quorums,
+    failure_domains::only_backup,
+    failure_domains::missing_sites,
     metallb::contains_used_address,
     metallb::in_dhcp_range,
     metallb::outside_subnet,

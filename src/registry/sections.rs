@@ -5,7 +5,7 @@ use crate::component::{
 };
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
-use crate::report::faults::{LossOutcome, QuorumLosses};
+use crate::report::faults::{FaultsReport, LossOutcome, QuorumLosses, ServicePlacement};
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
@@ -37,6 +37,14 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
 /// The failure analyses of the components that depend on a quorum.
 pub(crate) const LOSSES: [fn(&Inventory) -> Option<QuorumLosses>; 3] =
     [patroni::losses::losses, k3s::losses::losses, sentinel::losses::losses];
+
+/// Returns the failure analysis of the quorums, of `services` and of the failure domains.
+pub(crate) fn fault_tolerance(inventory: &Inventory, services: Vec<ServicePlacement>) -> FaultsReport {
+    let components = LOSSES.iter().filter_map(|losses| losses(inventory)).collect();
+    let report = FaultsReport { cluster: inventory.cluster.name.to_string(), components, services, domains: Vec::new() };
+    let domains = report.domain_losses(inventory.failure_domains(), |lost| outcomes_without(inventory, lost));
+    FaultsReport { domains, ..report }
+}
 
 /// Returns the effect of losing one host on the services whose hosts are not interchangeable.
 pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {

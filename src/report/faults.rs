@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::domain_loss::{DomainLoss, domain_table};
 use super::table::format_table;
 use super::ui::OutputStyle;
 use crate::inventory::{Loss, Votes};
@@ -86,6 +87,7 @@ pub struct FaultsReport {
     pub cluster: String,
     pub components: Vec<QuorumLosses>,
     pub services: Vec<ServicePlacement>,
+    pub domains: Vec<DomainLoss>,
 }
 
 /// The effect of a host loss on one component, for cases in which the votes and the placement of its services
@@ -132,7 +134,8 @@ impl FaultsReport {
             json!({ "type": "service", "component": component, "hosts": placement.location_text(), "then": then })
         };
         let services = self.services.iter().map(service);
-        self.components.iter().flat_map(QuorumLosses::json).chain(services).chain([summary]).collect()
+        let quorums = self.components.iter().flat_map(QuorumLosses::json);
+        quorums.chain(services).chain(self.domains.iter().map(DomainLoss::json)).chain([summary]).collect()
     }
 
     fn services_text(&self) -> String {
@@ -148,10 +151,11 @@ impl FaultsReport {
 
     pub fn text(&self, paint: OutputStyle) -> String {
         if self.components.is_empty() {
-            return format!("{}: no component uses a quorum, so there is no failover.\n", self.cluster);
+            let domains = domain_table(&self.domains);
+            return format!("{}: no component uses a quorum, so there is no failover.\n{domains}", self.cluster);
         }
         let components: String = self.components.iter().map(|losses| losses.text(paint)).collect();
-        let services = self.services_text();
+        let services = self.services_text() + &domain_table(&self.domains);
         format!(
             "{}: impact of node failures\n{components}{services}\n\
              Quorum is always a simple majority of the votes. Successive failures add up,\n\

@@ -3,6 +3,7 @@
 use minijinja::Error;
 use serde::Serialize;
 
+use super::domain_loss::domain_rows;
 use super::faults::{FaultsReport, QuorumLosses};
 use super::markup::{csp_hash, render_markup};
 
@@ -15,6 +16,7 @@ struct FaultsPage<'a> {
     made: &'a str,
     components: Vec<QuorumTable<'a>>,
     services: Vec<[String; 3]>,
+    domains: Vec<Vec<String>>,
     style: &'static str,
     style_hash: String,
 }
@@ -52,6 +54,7 @@ impl FaultsReport {
                     [placement.component.clone(), placement.location_text(), placement.outcome.clone()]
                 })
                 .collect(),
+            domains: domain_rows(&self.domains),
             style: STYLE,
             style_hash: csp_hash(STYLE),
         };

@@ -2,9 +2,12 @@
 
 use serde_json::{Value, json};
 
+use super::domain_loss::{ComponentImpact, DomainLoss};
 use super::faults::{FaultsReport, LossOutcome, QuorumLosses, ServicePlacement};
 use super::table::format_table;
-use crate::inventory::Loss;
+use crate::inventory::{FailureDomain, Loss};
+
+const UNAFFECTED: &str = "nothing changes";
 
 #[derive(Debug)]
 pub struct HostLossReport<'f> {
@@ -12,6 +15,25 @@ pub struct HostLossReport<'f> {
     pub hosts: Vec<&'f str>,
     /// Component-specific outcomes, which override those derived from votes and placement.
     pub outcomes: Vec<LossOutcome>,
+}
+
+impl FaultsReport {
+    /// Returns the impact of losing each of `domains`. `outcomes_without` returns the component-specific
+    /// outcomes of losing a set of hosts.
+    pub fn domain_losses(
+        &self,
+        domains: Vec<FailureDomain>,
+        outcomes_without: impl Fn(&[&str]) -> Vec<LossOutcome>,
+    ) -> Vec<DomainLoss> {
+        let loss = |domain: FailureDomain| {
+            let hosts = domain.host_names();
+            let rows = HostLossReport { faults: self, outcomes: outcomes_without(&hosts), hosts }.rows();
+            let affected = rows.into_iter().filter(|[_, outcome]| outcome != UNAFFECTED);
+            let impacts = affected.map(|[component, outcome]| ComponentImpact { component, outcome }).collect();
+            DomainLoss { domain, impacts }
+        };
+        domains.into_iter().map(loss).collect()
+    }
 }
 
 impl HostLossReport<'_> {
@@ -28,7 +50,7 @@ impl HostLossReport<'_> {
         };
         match losses.rows.iter().find(|(row, _)| *row == loss) {
             Some((_, outcome)) => outcome,
-            None if lost_voters().next().is_none() => "nothing changes",
+            None if lost_voters().next().is_none() => UNAFFECTED,
             None => "unavailable until the nodes return; if their disks are lost, restore a backup",
         }
     }
@@ -39,9 +61,9 @@ impl HostLossReport<'_> {
         match lost.len() {
             0 if placement.is_in_pods => {
                 let pods = self.faults.components.iter().find(|losses| losses.component == "k3s");
-                pods.map_or("nothing changes", |pods| self.quorum_outcome(pods)).to_owned()
+                pods.map_or(UNAFFECTED, |pods| self.quorum_outcome(pods)).to_owned()
             }
-            0 => "nothing changes".to_owned(),
+            0 => UNAFFECTED.to_owned(),
             _ if remaining.is_empty() => format!("unavailable until {} returns", lost.join(" or ")),
             _ => format!("runs on {}", remaining.join(", ")),
         }

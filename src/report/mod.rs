@@ -15,6 +15,7 @@ pub mod sanitize;
 pub mod component_progress;
 pub mod debug_log;
 pub mod diff;
+pub mod domain_loss;
 pub mod drill;
 pub mod drift;
 pub mod endpoint;

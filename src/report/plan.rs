@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::domain_loss::DomainLoss;
 use crate::graph::ComponentSummary;
 use crate::plan::{FIRST_APPLY_REASON, UnreachableKind};
 use crate::resource::FieldChange;
@@ -94,6 +95,8 @@ pub struct PlanReport {
     pub effects: Vec<String>,
     /// Important notes for the reader, one sentence each.
     pub remarks: Vec<String>,
+    /// The impact of losing each failure domain on the quorums, once the plan is applied.
+    pub domains: Vec<DomainLoss>,
     pub selection: Option<SelectionSummary>,
     pub deferred: Vec<DeferredHost>,
     /// The names of the reachable hosts.
@@ -124,7 +127,8 @@ impl PlanReport {
             "refused": self.refusals,
             "seconds": self.seconds,
         });
-        remarks.chain(actions).chain(deferred).chain(unselected).chain(effects).chain([summary]).collect()
+        let changes = remarks.chain(actions).chain(deferred).chain(unselected).chain(effects);
+        changes.chain(self.domains.iter().map(DomainLoss::json)).chain([summary]).collect()
     }
 }
 

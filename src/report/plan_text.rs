@@ -1,5 +1,6 @@
 //! Renders a plan as text. A change that is identical on several hosts is printed once.
 
+use super::domain_loss::domain_table;
 use super::plan::{DeferredHost, PlanReport, PlannedAction, count_actions};
 use super::plan_entry::{HOST_PLACEHOLDER, PlanEntry};
 use super::plan_new_resources::NewResourceList;
@@ -24,6 +25,7 @@ impl PlanReport {
         }
         text.push_str(&paint.wrap(&self.deferred_text(paint)));
         text.push_str(&self.effects_text(paint));
+        text.push_str(&domain_table(&self.domains));
         if verbose {
             text.push_str(&self.unselected_text());
         }

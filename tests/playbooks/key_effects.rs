@@ -83,6 +83,12 @@ const EXEMPT_KEYS: &[(&str, &str)] = &[
     ("drift.known.resource", "what `drift-check` does not count"),
     ("drift.known.reason", "what `drift-check` does not count"),
     ("drift.known.until", "what `drift-check` does not count"),
+    ("node.site", "the failure domains in warnings, `explain faults` and `plan`"),
+    ("node.power_feed", "the failure domains in warnings, `explain faults` and `plan`"),
+    ("node.hypervisor", "the failure domains in warnings, `explain faults` and `plan`"),
+    ("truenas.site", "the failure domains in warnings, `explain faults` and `plan`"),
+    ("truenas.power_feed", "the failure domains in warnings, `explain faults` and `plan`"),
+    ("truenas.hypervisor", "the failure domains in warnings, `explain faults` and `plan`"),
     (".limits", "how many hosts `apply` does at once"),
     ("backup.user", "the account of a repository that is reached by SFTP"),
 ];

@@ -10,7 +10,7 @@ use super::html_file;
 use super::status::services;
 use crate::cli::{ExplainArgs, Globals, Topic};
 use crate::error::{Exit, Failure, Reason};
-use crate::registry::sections::{LOSSES, outcomes_without};
+use crate::registry::sections::{self, outcomes_without};
 use crate::report::faults::FaultsReport;
 use crate::report::host_loss::HostLossReport;
 use crate::report::ui::Ui;
@@ -49,11 +49,37 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit
 }
 
 fn fault_tolerance(workspace: &Workspace) -> FaultsReport {
-    FaultsReport {
-        cluster: workspace.name().to_owned(),
-        components: LOSSES.iter().filter_map(|losses| losses(&workspace.inventory)).collect(),
-        services: services::placements(workspace),
+    sections::fault_tolerance(&workspace.inventory, services::placements(workspace))
+}
+
+/// Resolves the values of `--without`, each a node or a failure domain such as `site=fsn`, to nodes.
+fn lost_hosts<'a>(
+    workspace: &'a Workspace,
+    faults: &'a FaultsReport,
+    names: &[String],
+) -> Result<Vec<&'a str>, Failure> {
+    let nodes = workspace.hosts.iter().map(|host| (host.name.clone(), vec![host.name.as_str()]));
+    let domains = faults.domains.iter().map(|loss| &loss.domain);
+    let domains = domains.map(|domain| (format!("{}={}", domain.kind, domain.name), domain.host_names()));
+    let known: Vec<(String, Vec<&str>)> = nodes.chain(domains).collect();
+    let mut lost = Vec::new();
+    for name in names {
+        let Some((_, hosts)) = known.iter().find(|(known, _)| known == name) else {
+            let is_domain = name.contains('=');
+            let noun = if is_domain { "failure domain" } else { "node" };
+            let similar = known.iter().map(|(name, _)| name.as_str());
+            let similar: Vec<&str> = similar.filter(|name| name.contains('=') == is_domain).collect();
+            let list = if similar.is_empty() { "none".to_owned() } else { similar.join(", ") };
+            let failure = Failure::new(Reason::Usage, format!("the inventory has no {noun} \"{name}\""));
+            return Err(failure.hint(format!("known {noun}s: {list}")));
+        };
+        for host in hosts {
+            if !lost.contains(host) {
+                lost.push(*host);
+            }
+        }
     }
+    Ok(lost)
 }
 
 /// Prints what happens to each component if the hosts in `names` are lost.
@@ -63,12 +89,7 @@ fn explain_host_loss(
     faults: &FaultsReport,
     names: &[String],
 ) -> Result<Exit, Failure> {
-    let known: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
-    if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
-        let failure = Failure::new(Reason::Usage, format!("the inventory has no node \"{name}\""));
-        return Err(failure.hint(format!("known nodes: {}", known.join(", "))));
-    }
-    let hosts: Vec<&str> = names.iter().map(String::as_str).collect();
+    let hosts = lost_hosts(workspace, faults, names)?;
     let lost = HostLossReport { faults, outcomes: outcomes_without(&workspace.inventory, &hosts), hosts };
     for line in lost.json() {
         ui.json(&line)?;

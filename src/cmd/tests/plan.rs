@@ -266,3 +266,15 @@ fn split_brain_is_refused() {
         "2 separate etcd clusters are running (listed by cluster ID): 9 on n2; ab on n1"
     );
 }
+
+#[tokio::test]
+async fn the_plan_has_a_row_for_each_failure_domain() {
+    let project = TestProject::new().with_secrets();
+    project.edit("name = \"n1\"", "name = \"n1\"\nhypervisor = \"pve1\"");
+    let workspace = project.workspace();
+    let hosts = ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&workspace, name), &[])));
+    let (snapshot, report) = plan(&project, &fake_probers(&hosts)).await;
+    assert!(snapshot.plan.is_empty());
+    assert!(text(&project, &report).contains("\nhypervisor pve1  n1  "));
+    assert!(report.json().iter().any(|line| line["type"] == "domain_loss" && line["name"] == "pve1"));
+}
