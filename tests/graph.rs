@@ -54,3 +54,27 @@ fn component_graph_renders_in_every_format() {
     let svg = render("svg");
     assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (10, 13), "{svg}");
 }
+
+#[test]
+fn topology_shows_sites_roles_vips_and_replication() {
+    let project = TestProject::new(include_str!("cases/inventory/sites-good.toml"));
+    let render = |format: &str| project.run(&["graph", "--topology", "--format", format]).out;
+    insta::assert_snapshot!(render("mermaid"), @"");
+    let dot = render("dot");
+    assert!(dot.contains("label=\"site office\"") && dot.contains("n2 -- l1 [ label=\"replica only\" ]"), "{dot}");
+    let svg = render("svg");
+    assert_eq!((svg.matches("<path").count(), svg.matches("class=\"part\"").count()), (3, 8), "{svg}");
+    assert_eq!(project.run(&["graph", "--topology", "--on", "node1"]).code, 1);
+}
+
+#[test]
+fn topology_of_a_full_cluster_has_every_link() {
+    let project = TestProject::new(include_str!("../inventories/cold-storage.toml"));
+    let output = project.run(&["--json", "graph", "--topology"]);
+    let topology: serde_json::Value = serde_json::from_str(output.out.lines().last().unwrap()).unwrap();
+    let describe = |link: &serde_json::Value| {
+        let parts = link["members"].as_array().unwrap().iter().map(|member| member["part"].as_str().unwrap());
+        format!("{} {}: {}\n", link["title"], link["detail"], parts.collect::<Vec<_>>().join(", "))
+    };
+    insta::assert_snapshot!(topology["links"].as_array().unwrap().iter().map(describe).collect::<String>(), @"");
+}

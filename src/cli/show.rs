@@ -47,7 +47,7 @@ pub struct BundleArgs {
     pub arch: Option<String>,
 }
 
-/// Print the dependency graph of the components.
+/// Print the dependency graph of the components, or the topology.
 ///
 /// Does not connect to any node.
 #[derive(Debug, Args)]
@@ -62,6 +62,9 @@ pub struct GraphArgs {
     /// A typical cluster has hundreds of steps.
     #[arg(long)]
     pub steps: bool,
+    /// Show the nodes instead, with their roles, VIPs and replication.
+    #[arg(long, conflicts_with_all = ["steps", "target", "exclude", "on"])]
+    pub topology: bool,
     #[command(flatten)]
     pub select: SelectArgs,
 }

@@ -21,6 +21,9 @@ use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &GraphArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    if args.topology {
+        return super::topology::run(ui, &workspace, args.format);
+    }
     let selection = workspace.select_with_aliases(ui, &args.select)?;
     workspace.check_selection(&selection, [])?;
     let is_selected =

@@ -43,6 +43,7 @@ mod restore;
 mod rollback;
 mod ssh;
 mod status;
+mod topology;
 mod upgrade;
 mod validate;
 

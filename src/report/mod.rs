@@ -53,6 +53,7 @@ mod stored_terms;
 pub mod table;
 pub(crate) mod task_progress;
 mod tty;
+pub mod topology;
 pub mod ui;
 
 use std::sync::Arc;

@@ -30,7 +30,7 @@ fn runs_postgres(host: &Host) -> bool {
 
 /// Returns whether `host` may become the primary. In synchronous mode, Patroni promotes only a
 /// synchronous standby.
-fn can_be_primary(inventory: &Inventory, host: &Host) -> bool {
+pub(crate) fn can_be_primary(inventory: &Inventory, host: &Host) -> bool {
     runs_postgres(host) && host.failover_priority > 0 && !(inventory.postgres.synchronous && host.nosync)
 }
 
