@@ -92,6 +92,26 @@ impl Problem {
         self
     }
 
+    /// Returns the same problem in a single file, if its source joins two files. A label in the other file
+    /// becomes part of the message.
+    #[must_use]
+    pub fn resolved(&self) -> Self {
+        if self.source.parts.is_none() {
+            return self.clone();
+        }
+        let mut problem =
+            Self { source: self.location().resolved().source, labels: Vec::new(), ..self.clone() };
+        for (span, text) in &self.labels {
+            let location = SourceLocation { source: Arc::clone(&self.source), span: span.clone() }.resolved();
+            if Arc::ptr_eq(&location.source, &problem.source) {
+                problem.labels.push((location.span, text.clone()));
+            } else {
+                problem.message.push_str(&format!(" ({location}: {text})"));
+            }
+        }
+        problem
+    }
+
     pub fn location(&self) -> SourceLocation {
         let span = self.labels.first().map_or(0..0, |(span, _)| span.clone());
         SourceLocation { source: Arc::clone(&self.source), span }

@@ -12,11 +12,20 @@ pub struct Source {
     /// Whether the file is embedded in the binary. Test this flag and not `name`, because a user's file could
     /// imitate a built-in name.
     pub is_built_in: bool,
+    /// The two files whose texts this source joins. Call `resolved` on a location or a problem to find the
+    /// file and line that it refers to.
+    pub parts: Option<[Arc<Source>; 2]>,
 }
 
 impl Source {
     pub fn new(name: impl Into<String>, text: impl Into<String>) -> Arc<Self> {
-        Arc::new(Self { name: name.into(), text: text.into(), is_built_in: false })
+        Arc::new(Self { name: name.into(), text: text.into(), is_built_in: false, parts: None })
+    }
+
+    /// Creates a source that holds the text of `first`, a line break and the text of `second`.
+    pub fn joined(first: &Arc<Self>, second: &Arc<Self>) -> Arc<Self> {
+        let (text, parts) = (format!("{}\n{}", first.text, second.text), [first, second].map(Arc::clone));
+        Arc::new(Self { name: first.name.clone(), text, is_built_in: false, parts: Some(parts) })
     }
 
     /// Creates the source of a playbook or template, without a byte order mark and with LF line ends.
@@ -28,7 +37,12 @@ impl Source {
 
     /// Creates the source for the built-in file `name` in the directory `dir`.
     pub fn built_in(dir: &str, name: &str, text: &str) -> Arc<Self> {
-        Arc::new(Self { name: format!("built-in {dir}/{name}"), text: text.to_owned(), is_built_in: true })
+        Arc::new(Self {
+            name: format!("built-in {dir}/{name}"),
+            text: text.to_owned(),
+            is_built_in: true,
+            parts: None,
+        })
     }
 
     /// Returns the 1-based line and column of a byte offset. The column counts characters.
@@ -51,11 +65,25 @@ pub struct SourceLocation {
     pub span: Range<usize>,
 }
 
+impl SourceLocation {
+    /// Returns the same location in a single file, if the source joins two files.
+    #[must_use]
+    pub fn resolved(&self) -> Self {
+        let Some([first, second]) = &self.source.parts else { return self.clone() };
+        let Range { start, end } = self.span;
+        match start.checked_sub(first.text.len() + 1) {
+            Some(offset) => Self { source: Arc::clone(second), span: offset..offset + self.span.len() },
+            None => Self { source: Arc::clone(first), span: start..end.min(first.text.len()) },
+        }
+    }
+}
+
 impl std::fmt::Display for SourceLocation {
     /// Formats the location as `cluster.toml:23:7`.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (line, column) = self.source.line_column(self.span.start);
-        write!(f, "{}:{line}:{column}", self.source.name)
+        let Self { source, span } = self.resolved();
+        let (line, column) = source.line_column(span.start);
+        write!(f, "{}:{line}:{column}", source.name)
     }
 }
 

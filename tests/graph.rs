@@ -61,7 +61,10 @@ fn topology_shows_sites_roles_vips_and_replication() {
     let render = |format: &str| project.run(&["graph", "--topology", "--format", format]).out;
     insta::assert_snapshot!(render("mermaid"), @"");
     let dot = render("dot");
-    assert!(dot.contains("label=\"site office\"") && dot.contains("n2 -- l1 [ label=\"replica only\" ]"), "{dot}");
+    assert!(
+        dot.contains("label=\"site office\"") && dot.contains("n2 -- l1 [ label=\"replica only\" ]"),
+        "{dot}"
+    );
     let svg = render("svg");
     assert_eq!((svg.matches("<path").count(), svg.matches("class=\"part\"").count()), (3, 8), "{svg}");
     assert_eq!(project.run(&["graph", "--topology", "--on", "node1"]).code, 1);

@@ -9,6 +9,7 @@ mod cases;
 mod cli;
 mod cli_reference;
 mod compat;
+mod environments;
 mod explain;
 mod failure_domains;
 mod flags;

@@ -10,7 +10,7 @@ use crate::cli::Globals;
 use crate::error::{Exit, Failure, Reason};
 use crate::inventory::{Catalog, Inventory, examine, format_inventory};
 use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::problem::Problems;
+use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::replace::replace_file;
 use crate::report::ui::Ui;
@@ -83,6 +83,12 @@ fn write_upgraded(ui: &Ui, file: &Path, text: &str, check: bool) -> Result<Exit,
 /// Returns the inventory text with deprecated names replaced, after checking that its meaning is unchanged.
 fn upgraded_inventory(inventory: &Inventory, text: &str, file: &Path) -> Result<String, Failure> {
     let changed = || failure(file, "cannot be upgraded without changing its meaning: nothing was written");
+    let is_inherited =
+        |warning: &&Problem| warning.location().resolved().source.name != inventory.source().name;
+    if let Some(warning) = inventory.deprecations().iter().find(is_inherited) {
+        let message = format!("cannot upgrade a base file: {warning}");
+        return Err(Failure::new(Reason::Usage, message).hint("edit that line, then run the command again"));
+    }
     let text = replay(text, inventory.rewrites()).ok_or_else(changed)?;
     // Validation can fail here, because a disabled table may hold a value that only hacluster's first release
     // accepted.

@@ -4,6 +4,7 @@ use super::{apply, consent, node};
 use crate::cli::{ApplyArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::PastRun;
+use crate::inventory::Inventory;
 use crate::replace::replace_file;
 use crate::report::diff::unified;
 use crate::report::ui::Ui;
@@ -12,6 +13,7 @@ use crate::workspace::user_files;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> Result<Exit, Failure> {
     let inventory = user_files::inventory(globals)?;
+    check_single_file(&inventory)?;
     let (file, current) = (&globals.file, &inventory.source().text);
     let mut past = recorded_runs(file, &inventory.cluster.name)?;
     past.retain(|past| !past.text.is_empty());
@@ -41,6 +43,14 @@ pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> R
         globals,
         &ApplyArgs { auto_approve: yes, ..ApplyArgs::for_command(format!("rollback {}", target.run)) },
     )
+}
+
+/// Fails if the inventory has a base file, because restoring that file would change other environments too.
+fn check_single_file(inventory: &Inventory) -> Result<(), Failure> {
+    let Some(base) = inventory.base() else { return Ok(()) };
+    let message = format!("cannot roll back {}: it extends {}", inventory.source().name, base.name);
+    Err(Failure::new(Reason::Usage, message)
+        .hint("revert the change in git and run `hacluster apply`; `hacluster history` shows the commit of each run"))
 }
 
 fn find_run<'a>(past: &'a [PastRun], run: &str) -> Result<&'a PastRun, Failure> {

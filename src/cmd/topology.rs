@@ -71,7 +71,12 @@ fn link(
 ) -> Option<TopologyLink> {
     let member = |host: &Host| Some(LinkMember { node: host.name.clone(), part: part(host)?.to_owned() });
     let members: Vec<LinkMember> = hosts.iter().filter_map(member).collect();
-    (!members.is_empty()).then(|| TopologyLink { kind, title: title.to_owned(), detail: detail.to_owned(), members })
+    (!members.is_empty()).then(|| TopologyLink {
+        kind,
+        title: title.to_owned(),
+        detail: detail.to_owned(),
+        members,
+    })
 }
 
 fn vrrp_vip(inventory: &Inventory, hosts: &[Host], router: &VirtualRouter) -> Option<TopologyLink> {
@@ -87,12 +92,14 @@ fn vrrp_vip(inventory: &Inventory, hosts: &[Host], router: &VirtualRouter) -> Op
 fn ingress_vip(inventory: &Inventory, hosts: &[Host]) -> Option<TopologyLink> {
     let address = inventory.vip.ingress?;
     link(("vip", &format!("VIP {address}"), "ingress"), hosts, |host| {
-        (host.has("metallb") && inventory.lan_of(host.address) == inventory.lan_of(address)).then_some("can hold")
+        (host.has("metallb") && inventory.lan_of(host.address) == inventory.lan_of(address))
+            .then_some("can hold")
     })
 }
 
 fn postgres_replication(inventory: &Inventory, hosts: &[Host]) -> Option<TopologyLink> {
-    let mode = if inventory.postgres.synchronous { "synchronous replication" } else { "asynchronous replication" };
+    let mode =
+        if inventory.postgres.synchronous { "synchronous replication" } else { "asynchronous replication" };
     let link = link(("replication", "PostgreSQL", mode), hosts, |host| {
         let part = if can_be_primary(inventory, host) { "can be primary" } else { "replica only" };
         host.has("patroni").then_some(part)
@@ -112,7 +119,8 @@ fn redis_replication(inventory: &Inventory, hosts: &[Host]) -> Option<TopologyLi
 
 fn quorum(title: &str, votes: &Votes) -> Option<TopologyLink> {
     let members = votes.hosts.iter();
-    let members = members.map(|voter| LinkMember { node: voter.host.clone(), part: pluralize(voter.votes as usize, "vote") });
+    let members = members
+        .map(|voter| LinkMember { node: voter.host.clone(), part: pluralize(voter.votes as usize, "vote") });
     (votes.total() > 1).then(|| TopologyLink {
         kind: "quorum",
         title: title.to_owned(),

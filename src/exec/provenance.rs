@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
 
+use crate::inventory::base_file_of;
 use crate::replace::{parent_dir, resolve_symlinks};
 
 /// The user who started a run, and the version of the cluster's files that the run used. Records of
@@ -16,7 +17,7 @@ pub struct Provenance {
     pub user: Option<String>,
     /// The commit that was checked out, or `None` if the inventory is not in a git repository.
     pub commit: Option<String>,
-    /// Whether the inventory, or the secrets, playbooks or templates next to it, differed from `commit`.
+    /// Whether the inventory, its base file, or the secrets, playbooks or templates next to it, differed from `commit`.
     pub has_uncommitted_changes: bool,
 }
 
@@ -33,6 +34,8 @@ impl Provenance {
         let mut status = git();
         status.args(["status", "--porcelain", "--untracked-files=normal", "--"]);
         status.args(["secrets.age", "playbooks", "templates"]).args(inventory.file_name());
+        status.args(inventory.with_extension("secrets.age").file_name());
+        status.args(base_file_of(&inventory).as_deref().map(resolve_symlinks));
         let has_uncommitted_changes = commit.is_some() && output_of(&mut status).is_some();
         let from_variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let user = ["SUDO_USER", "USER"].into_iter().find_map(from_variable);

@@ -26,6 +26,8 @@ table! {
     Cluster {
         /// cluster name; also used as the Patroni scope
         name: Name;
+        /// base file that supplies the tables and keys that this file does not set; relative to this file
+        extends: Option<LocalPath>;
         /// version of the inventory format
         schema: u32 = 1;
         /// require high availability; set to false for a single node without failover

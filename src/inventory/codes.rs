@@ -166,7 +166,11 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W064", "A firewall rule is redundant because the port is already open."),
     ("HAC-W240", "One failure domain holds half or more of the votes, so no quorum remains if it fails."),
     ("HAC-W241", "One failure domain holds both a PostgreSQL node and the only backup repository."),
-    ("HAC-W242", "Some nodes have a `site` and others do not, so the analysis of failure domains is incomplete."),
+    (
+        "HAC-W242",
+        "Some nodes have a `site` and others do not, so the analysis of failure domains is incomplete.",
+    ),
+    ("HAC-E243", "The base file in `cluster.extends` cannot be read, or extends another file."),
     ("HAC-W101", "The backup repository is on a database node, so losing that node loses both."),
     ("HAC-W102", "An app has one replica, so it is down for a minute or more if its node fails."),
     ("HAC-W103", "No dump host runs TimescaleDB, so it is not dumped."),

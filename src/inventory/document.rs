@@ -1,7 +1,7 @@
 //! The pipeline from the bytes of an inventory file to a validated model.
 //!
-//! The stages are decoding, secret redaction, TOML parsing, translation of deprecated keys, typed reading and
-//! validation. Errors that only follow from an earlier error are suppressed.
+//! The stages are decoding, secret redaction, TOML parsing, merging with the base file, translation of
+//! deprecated keys, typed reading and validation. Errors that only follow from an earlier error are suppressed.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::plain_file::MAX_FILE_BYTES;
-use crate::problem::{MAX_PROBLEMS, Problem};
+use crate::problem::{MAX_PROBLEMS, Problem, Severity};
 use crate::registry::checks;
 use crate::span::Source;
 
@@ -21,7 +21,7 @@ use super::legacy::Legacy;
 use super::reader::Reader;
 use super::syntax::{encoding, line_end};
 use super::tables::Tables;
-use super::{literal_secrets, syntax};
+use super::{base_file, literal_secrets, syntax};
 
 const INVENTORY: encoding::ExpectedFile = encoding::ExpectedFile {
     what: "an inventory",
@@ -42,10 +42,59 @@ pub(super) fn read(
     catalog: &'static Catalog,
     skipped: &[&str],
 ) -> (Option<Inventory>, Vec<Problem>) {
-    let text = match decode(name, bytes) {
-        Ok(text) => text,
+    let (own, mut early) = match redacted_source(name, bytes, catalog) {
+        Ok(read) => read,
         Err(problem) => return (None, vec![problem]),
     };
+    let padded_base;
+    let (mut document, syntax) = parse(&own, catalog);
+    if let Some(problem) = fatal_problem(&own, &document, syntax.problems.is_empty()) {
+        early.push(problem);
+        return (None, early);
+    }
+    let mut source = Arc::clone(&own);
+    if let Some(extends) = base_file::extends(document.get_ref()) {
+        let Some(base) = read_base(&own, &extends, catalog, &mut early) else {
+            early.extend(syntax.problems);
+            return (None, early);
+        };
+        source = Source::joined(&own, &base);
+        padded_base = base_file::padded_text(&source, &base);
+        base_file::inherit(document.get_mut(), DeTable::parse_recoverable(&padded_base).0.into_inner());
+    }
+    let mut legacy = Legacy::translate(document.get_mut(), &source, catalog, skipped);
+    early.append(&mut legacy.upgrade.errors);
+    let (inventory, problems) = model(&source, &document, catalog, legacy, early, syntax);
+    (inventory, problems.iter().map(Problem::resolved).collect())
+}
+
+/// Reads the base file of an inventory, and adds its problems to `problems`. Returns `None` if the file
+/// cannot be merged.
+fn read_base(
+    overlay: &Arc<Source>,
+    extends: &Spanned<&str>,
+    catalog: &Catalog,
+    problems: &mut Vec<Problem>,
+) -> Option<Arc<Source>> {
+    let read =
+        base_file::read(overlay, extends).and_then(|(name, bytes)| redacted_source(&name, &bytes, catalog));
+    let (base, mut found) = read.map_err(|problem| problems.push(problem)).ok()?;
+    let (document, syntax) = parse(&base, catalog);
+    found.extend(fatal_problem(&base, &document, syntax.problems.is_empty()));
+    found.extend(base_file::nesting_problem(&base, document.get_ref()));
+    found.extend(syntax.problems);
+    let is_valid = found.iter().all(|problem| problem.severity == Severity::Warning);
+    problems.append(&mut found);
+    is_valid.then(|| Arc::clone(&base))
+}
+
+/// Decodes a file and redacts its literal secrets. Also returns the problems that do not prevent parsing.
+fn redacted_source(
+    name: &str,
+    bytes: &[u8],
+    catalog: &Catalog,
+) -> Result<(Arc<Source>, Vec<Problem>), Problem> {
+    let text = decode(name, bytes)?;
     let repaired = line_end::replace_bare_cr(text);
     let (text, found) = literal_secrets::redact(repaired.as_ref().map_or(text, |(text, _)| text));
     let source = Source::new(name, text);
@@ -63,19 +112,17 @@ pub(super) fn read(
         let problem = Problem::error(&source, "HAC-W007", 0..3, message).warning();
         early.push(problem.help("save the file as UTF-8 without BOM"));
     }
-    if let Some(problem) = encoding::language(&source, INVENTORY).or_else(|| check_line_lengths(&source)) {
-        return (None, vec![problem]);
+    match encoding::language(&source, INVENTORY).or_else(|| check_line_lengths(&source)) {
+        Some(problem) => Err(problem),
+        None => Ok((source, early)),
     }
-    let (mut document, errors) = DeTable::parse_recoverable(&source.text);
+}
+
+fn parse<'s>(source: &'s Arc<Source>, catalog: &Catalog) -> (Spanned<DeTable<'s>>, syntax::SyntaxReport) {
+    let (document, errors) = DeTable::parse_recoverable(&source.text);
     let lists: Vec<&str> = catalog.schema().lists().collect();
-    let syntax = syntax::diagnose(&source, document.get_ref(), &errors, &lists);
-    if let Some(problem) = fatal_problem(&source, &document, syntax.problems.is_empty()) {
-        early.push(problem);
-        return (None, early);
-    }
-    let mut legacy = Legacy::translate(document.get_mut(), &source, catalog, skipped);
-    early.append(&mut legacy.upgrade.errors);
-    model(&source, &document, catalog, legacy, early, syntax)
+    let syntax = syntax::diagnose(source, document.get_ref(), &errors, &lists);
+    (document, syntax)
 }
 
 fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {

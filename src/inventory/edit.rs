@@ -24,7 +24,7 @@ impl Inventory {
     /// `[[node]]` tables.
     pub fn with_node(&self, block: &str) -> Option<String> {
         let last = self.node_span(self.node.len().checked_sub(1)?)?;
-        let (before, after) = self.source.text.split_at(last.end);
+        let (before, after) = self.source().text.split_at(last.end);
         let newline = if before.ends_with('\n') { "" } else { "\n" };
         Some(format!("{before}{newline}\n{block}{after}"))
     }
@@ -33,7 +33,7 @@ impl Inventory {
     /// apply to other nodes too.
     pub fn without_node(&self, name: &str) -> Option<String> {
         let lines = self.node_span(self.node.iter().position(|node| *node.name == *name)?)?;
-        let (before, rest) = (&self.source.text[..lines.start], &self.source.text[lines.end..]);
+        let (before, rest) = (&self.source().text[..lines.start], &self.source().text[lines.end..]);
         let after = rest.trim_start_matches(['\r', '\n']);
         // Do not leave blank lines at the end of the file.
         let before = if after.is_empty() { before.trim_end_matches(['\r', '\n']) } else { before };
@@ -43,7 +43,7 @@ impl Inventory {
 
     /// Returns the span of a node's table in whole lines, including the header.
     fn node_span(&self, index: usize) -> Option<Range<usize>> {
-        let text = &self.source.text;
+        let text = &self.source().text;
         let document = Document::parse(text.as_str()).ok()?;
         let table = document.get("node")?.as_array_of_tables()?.get(index)?;
         let header = table.span()?;

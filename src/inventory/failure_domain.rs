@@ -57,7 +57,9 @@ pub(super) fn group_by_domain(hosts: &[(&str, &DomainNames)]) -> Vec<FailureDoma
         for (host, name) in hosts.iter().filter_map(|(host, names)| Some((*host, names.get(kind)?))) {
             match domains.iter_mut().find(|domain| domain.kind == kind && domain.name == *name) {
                 Some(domain) => domain.hosts.push(host.to_owned()),
-                None => domains.push(FailureDomain { kind, name: name.clone(), hosts: vec![host.to_owned()] }),
+                None => {
+                    domains.push(FailureDomain { kind, name: name.clone(), hosts: vec![host.to_owned()] })
+                }
             }
         }
     }

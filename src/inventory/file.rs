@@ -7,13 +7,13 @@ use crate::alias::{Aliases, Rewrite};
 use crate::problem::{Problem, Severity};
 use crate::span::{Source, SourceLocation};
 
-use super::context;
 use super::failure_domain::{FailureDomain, group_by_domain};
 use super::host::{Host, hosts};
 use super::legacy::Legacy;
 use super::quorum::Votes;
 use super::reader::Spans;
 use super::tables::Tables;
+use super::{base_file, context};
 use crate::registry::defaults::DERIVED_DEFAULTS;
 
 /// A parsed `cluster.toml` with its defaults filled in. It derefs to its tables, so `inventory.postgres.port`
@@ -35,9 +35,20 @@ impl Deref for Inventory {
 }
 
 impl Inventory {
-    /// Returns the text of the file, with literal secrets redacted.
+    /// Returns the text of the file, with literal secrets redacted. It does not include the base file.
     pub fn source(&self) -> &Arc<Source> {
-        &self.source
+        self.source.parts.as_ref().map_or(&self.source, |[own, _]| own)
+    }
+
+    /// Returns the file that `cluster.extends` names.
+    pub fn base(&self) -> Option<&Arc<Source>> {
+        self.source.parts.as_ref().map(|[_, base]| base)
+    }
+
+    /// Returns the text of an equivalent inventory that needs no base file.
+    pub fn standalone_text(&self) -> String {
+        let merged = self.base().and_then(|base| base_file::merged_text(self.source(), base));
+        merged.unwrap_or_else(|| self.source().text.clone())
     }
 
     /// Returns the warnings found while loading the file.

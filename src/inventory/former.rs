@@ -12,7 +12,7 @@ impl Inventory {
     /// replaced. A value of `None` removes the key. Returns `None` if a path cannot be resolved.
     pub fn with<'v>(&self, values: impl IntoIterator<Item = (&'v str, Option<&'v Json>)>) -> Option<Self> {
         // The paths use current key names, so first translate any deprecated names in the file.
-        let mut table: Table = replay(&self.source.text, self.rewrites())?.parse().ok()?;
+        let mut table: Table = replay(&self.standalone_text(), self.rewrites())?.parse().ok()?;
         for (path, value) in values {
             let value = value.filter(|value| !value.is_null());
             let value = value.map(|value| Value::try_from(without_nulls(value))).transpose().ok()?;

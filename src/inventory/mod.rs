@@ -16,6 +16,7 @@
 //! all problems. Problems that only follow from an earlier one are suppressed. This module never connects
 //! to a node.
 
+mod base_file;
 pub(crate) mod check;
 pub(crate) mod cluster;
 mod catalog;
@@ -63,6 +64,7 @@ pub(crate) mod time_count;
 pub(crate) mod value;
 mod virtual_router;
 
+pub use base_file::base_file_of;
 pub use catalog::Catalog;
 pub use cluster::{Cluster, HostKeys, Network, Node, Secrets, Site, Ssh, Truenas, Vip};
 pub use codes::{codes, explain};

@@ -41,7 +41,12 @@ pub(crate) const LOSSES: [fn(&Inventory) -> Option<QuorumLosses>; 3] =
 /// Returns the failure analysis of the quorums, of `services` and of the failure domains.
 pub(crate) fn fault_tolerance(inventory: &Inventory, services: Vec<ServicePlacement>) -> FaultsReport {
     let components = LOSSES.iter().filter_map(|losses| losses(inventory)).collect();
-    let report = FaultsReport { cluster: inventory.cluster.name.to_string(), components, services, domains: Vec::new() };
+    let report = FaultsReport {
+        cluster: inventory.cluster.name.to_string(),
+        components,
+        services,
+        domains: Vec::new(),
+    };
     let domains = report.domain_losses(inventory.failure_domains(), |lost| outcomes_without(inventory, lost));
     FaultsReport { domains, ..report }
 }

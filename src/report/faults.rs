@@ -152,7 +152,10 @@ impl FaultsReport {
     pub fn text(&self, paint: OutputStyle) -> String {
         if self.components.is_empty() {
             let domains = domain_table(&self.domains);
-            return format!("{}: no component uses a quorum, so there is no failover.\n{domains}", self.cluster);
+            return format!(
+                "{}: no component uses a quorum, so there is no failover.\n{domains}",
+                self.cluster
+            );
         }
         let components: String = self.components.iter().map(|losses| losses.text(paint)).collect();
         let services = self.services_text() + &domain_table(&self.domains);

@@ -29,7 +29,8 @@ impl FaultsReport {
             let hosts = domain.host_names();
             let rows = HostLossReport { faults: self, outcomes: outcomes_without(&hosts), hosts }.rows();
             let affected = rows.into_iter().filter(|[_, outcome]| outcome != UNAFFECTED);
-            let impacts = affected.map(|[component, outcome]| ComponentImpact { component, outcome }).collect();
+            let impacts =
+                affected.map(|[component, outcome]| ComponentImpact { component, outcome }).collect();
             DomainLoss { domain, impacts }
         };
         domains.into_iter().map(loss).collect()

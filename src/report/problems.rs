@@ -20,13 +20,13 @@ pub fn text(problems: &[Problem], paint: OutputStyle) -> String {
     let mut text = String::new();
     // Problems in the same file are adjacent, so the last redacted source can be reused.
     let mut previous: Option<(Arc<Source>, Arc<Source>)> = None;
-    for problem in problems.iter().take(MAX_SHOWN_PROBLEMS) {
+    for problem in problems.iter().take(MAX_SHOWN_PROBLEMS).map(Problem::resolved) {
         let known = previous.take().filter(|(source, _)| Arc::ptr_eq(source, &problem.source));
         let (source, shown) = known.unwrap_or_else(|| {
             let text = redacted(&problem.source.text);
             (Arc::clone(&problem.source), Source::new(&*problem.source.name, text))
         });
-        text.push_str(&render_problem(&Problem { source: Arc::clone(&shown), ..problem.clone() }, paint));
+        text.push_str(&render_problem(&Problem { source: Arc::clone(&shown), ..problem }, paint));
         previous = Some((source, shown));
     }
     if problems.len() > MAX_SHOWN_PROBLEMS {
@@ -38,6 +38,7 @@ pub fn text(problems: &[Problem], paint: OutputStyle) -> String {
 
 /// Converts a problem to JSON, with the file, line and column of every label.
 pub fn json(problem: &Problem) -> Value {
+    let problem = problem.resolved();
     let severity = match problem.severity {
         problem::Severity::Error => "error",
         problem::Severity::Warning => "warning",
@@ -58,6 +59,7 @@ pub fn json(problem: &Problem) -> Value {
 
 /// Formats a location as `cluster.toml:23`.
 pub fn format_location(location: &SourceLocation) -> String {
+    let location = location.resolved();
     format!("{}:{}", location.source.name, location.source.line_column(location.span.start).0)
 }
 
@@ -67,6 +69,7 @@ const MAX_QUOTED_CHARS: usize = 80;
 /// Formats a location with its redacted source line, as in `cluster.toml:23: address =
 /// "192.168.15.101"`.
 pub fn quote_location(location: &SourceLocation) -> String {
+    let location = &location.resolved();
     let text = &location.source.text;
     let start = text[..location.span.start.min(text.len())].rfind('\n').map_or(0, |at| at + 1);
     let line = sanitize_text(redacted(text[start..].lines().next().unwrap_or_default()).trim());

@@ -80,13 +80,17 @@ impl Topology {
             let nodes: String = nodes.iter().map(node).collect();
             let _ = match site {
                 Some(site) => {
-                    writeln!(text, "    subgraph cluster_{number} {{\n        label=\"site {site}\"\n{nodes}    }}")
+                    writeln!(
+                        text,
+                        "    subgraph cluster_{number} {{\n        label=\"site {site}\"\n{nodes}    }}"
+                    )
                 }
                 None => write!(text, "{nodes}"),
             };
         }
         for (number, link) in self.links.iter().enumerate() {
-            let _ = writeln!(text, "    l{number} [ label=\"{}\\n{}\", shape=ellipse ]", link.title, link.detail);
+            let _ =
+                writeln!(text, "    l{number} [ label=\"{}\\n{}\", shape=ellipse ]", link.title, link.detail);
             for (at, part) in self.members(link) {
                 let _ = match link.kind {
                     "vip" => writeln!(text, "    l{number} -- n{at} [ label={part:?}, style=dashed ]"),
@@ -128,7 +132,11 @@ impl Topology {
             Some((name?.to_owned(), nodes[0].0, nodes.len()))
         };
         let name_lengths = self.nodes.iter().flat_map(|node| {
-            node.roles.iter().map(|role| role.len()).chain([node.name.len()]).chain(node.site.as_ref().map(|site| site.len() + 5))
+            node.roles
+                .iter()
+                .map(|role| role.len())
+                .chain([node.name.len()])
+                .chain(node.site.as_ref().map(|site| site.len() + 5))
         });
         let picture = Picture {
             topology: self,

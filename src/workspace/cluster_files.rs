@@ -7,6 +7,7 @@ use std::path::Path;
 use super::lock_file::{LOCK_FILE, LockFile};
 use crate::builtin::SourceFiles;
 use crate::expand::Resource;
+use crate::inventory::Inventory;
 use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::render::Renderer;
 use crate::resource::Kind;
@@ -16,6 +17,7 @@ use crate::span::Source;
 pub(crate) fn attach_cluster_files(
     resources: &mut [Resource],
     file: &Path,
+    inventory: &Inventory,
     playbooks: &SourceFiles,
     templates: &Renderer,
 ) {
@@ -25,19 +27,29 @@ pub(crate) fn attach_cluster_files(
     });
     let mut contents = None;
     for copy in copies {
-        copy.files = contents.get_or_insert_with(|| collect_files(file, playbooks, templates)).clone();
+        copy.files =
+            contents.get_or_insert_with(|| collect_files(file, inventory, playbooks, templates)).clone();
     }
 }
 
 /// Returns the contents of the files, keyed by path relative to the inventory's directory.
-fn collect_files(file: &Path, playbooks: &SourceFiles, templates: &Renderer) -> BTreeMap<String, String> {
+fn collect_files(
+    file: &Path,
+    inventory: &Inventory,
+    playbooks: &SourceFiles,
+    templates: &Renderer,
+) -> BTreeMap<String, String> {
     let user_file = |dir: &str, name: &str, source: &Source| {
         (!source.is_built_in).then(|| (format!("{dir}/{name}"), source.text.clone()))
     };
     let playbooks = playbooks.iter().filter_map(|(name, source)| user_file("playbooks", name, source));
     let templates = templates.sources().filter_map(|(name, source)| user_file("templates", name, source));
-    // A read error is ignored, because the same inventory file has just been read successfully.
-    let inventory = plain_file::read_text(file, MAX_FILE_BYTES).unwrap_or_default();
+    let inventory = match inventory.base() {
+        // The base file can be outside the inventory's directory, so the copy includes its settings.
+        Some(_) => inventory.standalone_text(),
+        // A read error is ignored, because the same inventory file has just been read successfully.
+        None => plain_file::read_text(file, MAX_FILE_BYTES).unwrap_or_default(),
+    };
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let lock = LockFile::text(file).map(|text| (LOCK_FILE.to_owned(), text));
     playbooks.chain(templates).chain(lock).chain([(name, inventory)]).collect()

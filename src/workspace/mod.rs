@@ -111,7 +111,7 @@ impl Workspace {
         let context = secrets_access::template_context(&inventory, secrets.as_deref());
         let mut resources =
             ok_or_record(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();
-        user_files::attach_local_files(&mut resources, &globals.file, &files, &renderer);
+        user_files::attach_local_files(&mut resources, &globals.file, &inventory, &files, &renderer);
         check_pins(&inventory, &resources, &mut problems);
         let workspace = Self {
             hosts: inventory.hosts(),

@@ -29,7 +29,7 @@ pub(crate) fn warn_if_reduced(ui: &Ui, workspace: &Workspace) -> Result<(), Fail
 /// Returns each component that tolerates fewer host failures than with the inventory text `before`. Each
 /// entry also lists the failures that are tolerated now and those that were tolerated before.
 fn reduced_components(now: &Inventory, before: &str) -> Vec<(&'static str, Vec<String>, Vec<String>)> {
-    let changed = before != now.source().text;
+    let changed = before != now.standalone_text();
     let before = changed.then(|| now.edited(before).ok()).flatten();
     let pairs = before.iter().flat_map(|before| LOSSES.iter().map(|of| of(now).zip(of(before))));
     let reduced = pairs.flatten().filter(|(now, before)| now.votes.tolerates_less_than(&before.votes));

@@ -38,12 +38,13 @@ pub(crate) fn inventory(globals: &Globals) -> Result<Inventory, Failure> {
 pub(crate) fn attach_local_files(
     resources: &mut [Resource],
     file: &Path,
+    inventory: &Inventory,
     playbooks: &SourceFiles,
     templates: &Renderer,
 ) {
     bundle_dir::attach_bundled_images(resources, file);
     lock_file::attach_locked_checksums(resources, file);
-    cluster_files::attach_cluster_files(resources, file, playbooks, templates);
+    cluster_files::attach_cluster_files(resources, file, inventory, playbooks, templates);
 }
 
 /// Returns the `named` directory, which must exist. If no directory is named, returns the directory `default`

@@ -157,7 +157,7 @@ fn build_apply<'a>(
         observed_at: reading.started_at,
         connections,
         cluster: workspace.name().to_owned(),
-        inventory_text: workspace.inventory.source().text.clone(),
+        inventory_text: workspace.inventory.standalone_text(),
         command: args.parent_command.clone(),
         provenance: Provenance::detect(&workspace.file),
         inventory: workspace.flat_inventory(),

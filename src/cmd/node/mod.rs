@@ -71,7 +71,7 @@ impl InventoryEdit {
             at if at >= self.offset + self.added => Some(at - self.added + self.removed),
             _ => None,
         };
-        for problem in &mut failure.problems {
+        for problem in failure.problems.iter_mut().filter(|problem| problem.source.name == file.name) {
             let labels = problem.labels.iter().map(|(span, label)| {
                 let start = original_offset(span.start)?;
                 Some((start..start + span.len(), label.clone()))

@@ -69,8 +69,7 @@ impl<'a> SystemCompatibility<'a> {
     }
 
     fn problem(&self, path: &str, message: String) -> Problem {
-        let span = self.inventory.location_of(path).map_or(0..0, |location| location.span);
-        Problem::error(self.inventory.source(), "HAC-E056", span, message)
+        self.inventory.problem("HAC-E056", path, message)
     }
 
     /// Reports the PostgreSQL versions and extensions that the distributions do not package.

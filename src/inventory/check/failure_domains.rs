@@ -7,7 +7,8 @@ use crate::problem::Problem;
 pub(crate) fn lost_quorums(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     let of_role = |role: &str| Votes::counted(&hosts, |host| host.has(role).into());
-    let quorums = [("etcd", Votes::of(&hosts)), ("Kubernetes", of_role("k3s")), ("Sentinel", of_role("sentinel"))];
+    let quorums =
+        [("etcd", Votes::of(&hosts)), ("Kubernetes", of_role("k3s")), ("Sentinel", of_role("sentinel"))];
     let warning = |domain: FailureDomain| {
         let lost = domain.host_names();
         // A quorum that depends on a single node is a matter of the layout, which other rules report.
@@ -43,7 +44,8 @@ pub(crate) fn only_backup(inventory: &Inventory) -> Vec<Problem> {
     let members = || hosts.iter().filter(|host| host.has("patroni"));
     let count = |domain: &FailureDomain| members().filter(|host| domain.hosts.contains(&host.name)).count();
     let domains = inventory.failure_domains();
-    let shared = domains.iter().filter(|domain| domain.host_names().contains(&repository) && count(domain) > 0);
+    let shared =
+        domains.iter().filter(|domain| domain.host_names().contains(&repository) && count(domain) > 0);
     let Some(domain) = shared.rev().max_by_key(|domain| count(domain)) else { return Vec::new() };
     let message = format!(
         "{domain} holds the only backup, on {repository}, together with {} of {} PostgreSQL nodes",
@@ -52,7 +54,11 @@ pub(crate) fn only_backup(inventory: &Inventory) -> Vec<Problem> {
     );
     let problem = inventory.problem("HAC-W241", "backup.host", message).warning();
     let problem = problem.also(inventory.span(&key_path(&hosts, domain)), "the failure domain");
-    vec![problem.help("schedule an off-site copy with `backup.offsite`, or move the repository to another domain")]
+    vec![
+        problem.help(
+            "schedule an off-site copy with `backup.offsite`, or move the repository to another domain",
+        ),
+    ]
 }
 
 /// Warns about nodes without a site if other nodes have one, because their loss would not be analyzed.
