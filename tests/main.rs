@@ -11,6 +11,7 @@ mod cli_reference;
 mod compat;
 mod environments;
 mod explain;
+mod external_secrets;
 mod failure_domains;
 mod flags;
 mod graph;

@@ -11,7 +11,7 @@ use super::value::address::{AddressRange, Cidr};
 use super::value::choice::{Period, Scalar, choice};
 use super::value::text::{
     DnsName, HostOrAddress, HostPath, Interface, LocalPath, Name, PackageVersion, Proxy, Recipient,
-    RoleChange, TimeZone, User, Word,
+    RoleChange, Text, TimeZone, User, Word,
 };
 
 choice! {
@@ -106,6 +106,24 @@ table! {
     Secrets {
         /// public keys that can decrypt the secrets; if any are listed, the secrets are stored encrypted
         recipients: Vec<Recipient>;
+        /// secrets that are read from another source on every run, and never stored in the secrets file
+        external: Vec<ExternalSecret>;
+    }
+}
+
+table! {
+    /// `[[secrets.external]]`
+    ExternalSecret {
+        /// name of the secret, as in `secret://NAME`
+        name: Word;
+        /// environment variable that holds the value
+        env: Option<Word>;
+        /// program that prints the value, and its arguments; runs in the inventory's directory, without a shell
+        command: Vec<Text>;
+        /// API path of a secret in Vault or OpenBao, such as "secret/data/shop"
+        vault: Option<Word>;
+        /// field of the secret in `vault` that holds the value
+        field: Option<Word>;
     }
 }
 

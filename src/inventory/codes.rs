@@ -171,6 +171,8 @@ const CODES: &[(&str, &str)] = &[
         "Some nodes have a `site` and others do not, so the analysis of failure domains is incomplete.",
     ),
     ("HAC-E243", "The base file in `cluster.extends` cannot be read, or extends another file."),
+    ("HAC-E244", "An external secret needs a unique name that is not built in, and exactly one source."),
+    ("HAC-E245", "The source of an external secret failed, or returned an empty value."),
     ("HAC-W101", "The backup repository is on a database node, so losing that node loses both."),
     ("HAC-W102", "An app has one replica, so it is down for a minute or more if its node fails."),
     ("HAC-W103", "No dump host runs TimescaleDB, so it is not dumped."),

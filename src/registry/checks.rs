@@ -11,12 +11,12 @@ use crate::component::pgbouncer::checks as pgbouncer;
 use crate::component::postgres::checks as postgres;
 use crate::component::service_parameters;
 use crate::inventory::Inventory;
-use crate::inventory::check::failure_domains;
 use crate::inventory::check::free::FreeAddresses;
 use crate::inventory::check::{
     acknowledged, addresses, cluster, components, firewall, jump, limits, names, ports, references, sites,
     ssh_host, timing, tls, unused_keys, vip,
 };
+use crate::inventory::check::{external_secrets, failure_domains};
 use crate::inventory::memory::invalid_reservations;
 use crate::problem::Problem;
 
@@ -50,6 +50,8 @@ const RULES: &[Rule] = &[
     failure_domains::lost_quorums,
     failure_domains::only_backup,
     failure_domains::missing_sites,
+    external_secrets::names,
+    external_secrets::sources,
     metallb::contains_used_address,
     metallb::in_dhcp_range,
     metallb::outside_subnet,

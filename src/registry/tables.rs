@@ -17,7 +17,9 @@ use crate::inventory::key::Key;
 use crate::inventory::s3::S3;
 use crate::inventory::table::{Table, optional, table};
 
-use crate::inventory::cluster::{Cluster, Network, Node, Pinned, Secrets, Site, Ssh, Truenas, Vip};
+use crate::inventory::cluster::{
+    Cluster, ExternalSecret, Network, Node, Pinned, Secrets, Site, Ssh, Truenas, Vip,
+};
 
 table! {
     /// All built-in tables, with their defaults.
@@ -70,6 +72,7 @@ pub(crate) const TABLES: &[(&str, &[Key])] = &[
     ("site", Site::KEYS),
     ("ssh", Ssh::KEYS),
     ("secrets", Secrets::KEYS),
+    ("secrets.external", ExternalSecret::KEYS),
     ("node", Node::KEYS),
     ("truenas", Truenas::KEYS),
     ("vip", Vip::KEYS),

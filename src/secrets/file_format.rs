@@ -81,7 +81,7 @@ fn wrap_values(values: Values) -> BTreeMap<String, Secret> {
 }
 
 fn expose_values(secrets: &Secrets) -> Values {
-    secrets.iter().map(|(name, value)| (name.to_owned(), value.expose().to_owned())).collect()
+    secrets.values.iter().map(|(name, value)| (name.clone(), value.expose().to_owned())).collect()
 }
 
 pub(super) fn parse(text: &str) -> Result<Secrets, usize> {
@@ -92,6 +92,7 @@ pub(super) fn parse(text: &str) -> Result<Secrets, usize> {
             key_pem: Secret::new(disk.authority_key),
         },
         values: wrap_values(disk.values),
+        external: BTreeMap::new(),
         previous: disk
             .previous
             .into_iter()

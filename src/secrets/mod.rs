@@ -12,6 +12,9 @@
 //! `Secrets::mask` removes secret values from output, and `Salvage` rebuilds a lost file from the
 //! hosts. No error message includes a secret value.
 
+mod external;
+mod program;
+mod vault;
 mod generation;
 mod file_format;
 mod recovery;
@@ -23,6 +26,7 @@ use std::collections::BTreeMap;
 use rand::distr::{Alphanumeric, SampleString as _};
 
 pub use ca_rotation::{CaRotation, CaRotationStage};
+pub use external::{ExternalValues, SecretSource};
 pub use generation::generation_number;
 pub use recovery::Salvage;
 pub use store::{DecryptionPaths, SecretsFileForm, SecretsStore};
@@ -134,6 +138,8 @@ fn generate_values(names: &[&str]) -> BTreeMap<String, Secret> {
 pub struct Secrets {
     pub authority: CertificateAuthority,
     values: BTreeMap<String, Secret>,
+    /// The values from other sources, which are not part of the file.
+    external: ExternalValues,
     /// The replaced values that some hosts may still use, newest first.
     previous: BTreeMap<String, Vec<Secret>>,
     /// The state of a CA rotation, while one is in progress.
@@ -149,6 +155,7 @@ impl Secrets {
         Ok(Self {
             authority: CertificateAuthority::generate(cluster, now)?,
             values: generate_values(&BUILTIN_SECRETS),
+            external: ExternalValues::new(),
             previous: BTreeMap::new(),
             ca_rotation: None,
             generations: Vec::new(),
@@ -190,20 +197,25 @@ impl Secrets {
     }
 
     pub fn get(&self, name: &str) -> Option<&Secret> {
-        self.values.get(name)
+        self.external.get(name).or_else(|| self.values.get(name))
     }
 
     /// Returns the name and current value of each secret.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Secret)> {
-        self.values.iter().map(|(k, v)| (k.as_str(), v))
+        let stored = self.values.iter().filter(|(name, _)| !self.external.contains_key(*name));
+        stored.chain(&self.external).map(|(name, value)| (name.as_str(), value))
     }
 
     /// Returns a mask for the current values, the previous values and the CA keys.
     pub fn mask(&self) -> SecretMask {
         let values = self.iter().map(|(name, value)| (name.to_owned(), value.expose()));
-        let previous = self.previous.iter().flat_map(|(name, list)| {
-            list.iter().map(move |value| (format!("{name}, previous value"), value.expose()))
-        });
+        // The hosts may still have a stored value that an external one overrides.
+        let overridden = self.values.iter().filter(|(name, value)| self.get(name) != Some(value));
+        let previous =
+            self.previous.iter().flat_map(|(name, list)| list.iter().map(move |value| (name, value)));
+        let previous = previous
+            .chain(overridden)
+            .map(|(name, value)| (format!("{name}, previous value"), value.expose()));
         // Output is handled line by line, so each line of a key is masked separately.
         let other = self.ca_rotation.iter().map(|succession| &succession.other);
         let key = other.chain([&self.authority]).flat_map(|authority| authority.key_pem.expose().lines());

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::Workspace;
-use super::recovery_key;
+use super::{external_secrets, recovery_key};
 use crate::error::{Failure, Reason};
 use crate::exec::now;
 use crate::expand::Resource;
@@ -157,6 +157,7 @@ impl Workspace {
     pub(crate) fn undefined_secret_problems(&self) -> Vec<Problem> {
         let referred = self.inventory.secrets_referred();
         let names = referred.iter().map(|one| one.name.as_str());
+        let names = names.filter(|name| external_secrets::source_of(&self.inventory, name).is_none());
         let missing =
             |stored: &[&str]| names.clone().filter(|name| !stored.contains(name)).collect::<Vec<_>>();
         match self.store.form() {
@@ -215,7 +216,8 @@ impl Workspace {
         }
         let _lock = self.store.lock()?;
         // If the secrets file changed during the run, its new values have not reached any host yet.
-        if let Some(now) = self.store.load()?.filter(|now| Some(now) == self.secrets.as_deref())
+        let now = self.store.load()?.map(|now| now.with_external(self.external_secrets.clone()));
+        if let Some(now) = now.filter(|now| Some(now) == self.secrets.as_deref())
             && let Some(settled) = now.after_rollout()
         {
             self.store.replace(&settled)?;
@@ -231,7 +233,7 @@ impl Workspace {
     }
 
     fn use_secrets(&mut self, secrets: Secrets) {
-        let secrets = Arc::new(secrets);
+        let secrets = Arc::new(secrets.with_external(self.external_secrets.clone()));
         self.renderer = self.renderer_with(Some(Arc::clone(&secrets)));
         self.mask = secrets.mask();
         debug_log::register_secrets(&secrets);

@@ -9,6 +9,7 @@ pub(crate) mod alert_settings;
 pub(crate) mod bundle_dir;
 pub(crate) mod cluster_files;
 pub(crate) mod deprecations;
+pub(crate) mod external_secrets;
 pub(crate) mod flatten;
 pub(crate) mod history_entry;
 pub(crate) mod limits;
@@ -44,9 +45,9 @@ use crate::playbook::{self, Playbook};
 use crate::problem::{Problem, Problems};
 use crate::redact::SecretMask;
 use crate::render::Renderer;
-use crate::secrets::{Secrets, SecretsStore};
+use crate::secrets::{ExternalValues, Secrets, SecretsStore};
 use flatten::flatten_inventory;
-use secrets_access::SecretsAccess;
+use secrets_access::{SecretsAccess, SecretsAtStart, load_secrets};
 
 /// The inventory, playbooks, templates and secrets, and the resource graph built from them.
 #[derive(Debug)]
@@ -66,6 +67,7 @@ pub(crate) struct Workspace {
     pub(crate) file: PathBuf,
     /// Whether the workspace was prepared for the `destroy` command.
     pub(crate) is_destroying: bool,
+    external_secrets: ExternalValues,
     templates: Option<PathBuf>,
 }
 
@@ -103,8 +105,8 @@ impl Workspace {
         problems.extend(playbooks.iter().flat_map(|playbooks| check_names(&inventory, playbooks)));
         let store = secrets_access::secrets_store(globals, &inventory);
         let access = if problems.is_empty() { secrets_access } else { SecretsAccess::Skip };
-        let (secrets, secrets_unavailable) = secrets_access::load_secrets(&store, access)?;
-        let secrets = secrets.map(Arc::new);
+        let SecretsAtStart { secrets, external, unavailable } =
+            load_secrets(&store, (&inventory, &globals.file), access)?;
         let renderer = Renderer::new(templates.as_deref(), secrets.clone());
         problems.extend(renderer.read_errors.iter().cloned());
         let playbooks = playbooks.filter(|_| problems.is_empty()).unwrap_or_default();
@@ -125,7 +127,8 @@ impl Workspace {
             mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
             secrets,
             store,
-            secrets_unavailable,
+            secrets_unavailable: unavailable,
+            external_secrets: external,
             is_destroying: false,
             templates,
         };
@@ -149,6 +152,7 @@ impl Workspace {
             mask: SecretMask::default(),
             store: secrets_access::secrets_store(globals, &inventory),
             secrets_unavailable: None,
+            external_secrets: ExternalValues::new(),
             is_destroying: false,
             templates: None,
             inventory,

@@ -1,11 +1,14 @@
 //! Locates and reads the secrets for a command. Nothing here creates or changes them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use super::external_secrets;
 use crate::cli::Globals;
+use crate::error::Failure;
 use crate::inventory::Inventory;
 use crate::report::debug_log;
-use crate::secrets::{DecryptionPaths, Secrets, SecretsError, SecretsStore};
+use crate::secrets::{DecryptionPaths, ExternalValues, Secrets, SecretsStore};
 
 /// Whether a command reads the secrets file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,23 +46,40 @@ pub(crate) fn template_context(inventory: &Inventory, secrets: Option<&Secrets>)
     context
 }
 
-/// Reads the secrets as `access` requires. If `IfReadable` skips them, the second value is the
-/// reason.
-pub(crate) fn load_secrets(
+/// The secrets that a command starts with.
+#[derive(Debug, Default)]
+pub(super) struct SecretsAtStart {
+    /// The stored and the external secrets, or `None` if the file does not exist or was skipped.
+    pub(super) secrets: Option<Arc<Secrets>>,
+    /// The external secrets, which are needed again if the command creates or changes the file.
+    pub(super) external: ExternalValues,
+    /// The reason why `IfReadable` skipped the secrets.
+    pub(super) unavailable: Option<String>,
+}
+
+/// Reads the secrets of the inventory `file` as `access` requires.
+pub(super) fn load_secrets(
     store: &SecretsStore,
+    (inventory, file): (&Inventory, &Path),
     access: SecretsAccess,
-) -> Result<(Option<Secrets>, Option<String>), SecretsError> {
+) -> Result<SecretsAtStart, Failure> {
     if access == SecretsAccess::Skip {
-        return Ok((None, None));
+        return Ok(SecretsAtStart::default());
     }
-    match store.load() {
-        Err(error) if access == SecretsAccess::IfReadable && error.is_missing_key() => {
-            Ok((None, Some(error.to_string())))
+    let is_optional = access == SecretsAccess::IfReadable;
+    let skipped = |why: String| Ok(SecretsAtStart { unavailable: Some(why), ..SecretsAtStart::default() });
+    let stored = match store.load() {
+        Err(error) if is_optional && error.is_missing_key() => return skipped(error.to_string()),
+        Ok(None) if is_optional => return Ok(SecretsAtStart::default()),
+        stored => stored?,
+    };
+    let external = match external_secrets::read_all(inventory, file) {
+        Err(problems) if is_optional => {
+            return skipped(problems.0.iter().map(|problem| &*problem.message).collect());
         }
-        loaded => {
-            let secrets = loaded?;
-            secrets.iter().for_each(debug_log::register_secrets);
-            Ok((secrets, None))
-        }
-    }
+        external => external?,
+    };
+    let secrets = stored.map(|stored| stored.with_external(external.clone()));
+    secrets.iter().for_each(debug_log::register_secrets);
+    Ok(SecretsAtStart { secrets: secrets.map(Arc::new), external, unavailable: None })
 }

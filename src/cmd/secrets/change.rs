@@ -12,6 +12,7 @@ use crate::secrets::{CA_SECRET_NAME, Secrets, SecretsError, SecretsFileForm};
 pub(super) fn set(ui: &Ui, loaded: &LoadedSecrets, name: &str) -> Result<(), Failure> {
     SecretName::of(name).map_err(|why| Failure::new(Reason::Usage, format!("the secret name {why}")))?;
     reject_ca_name(name)?;
+    loaded.check_not_external(name)?;
     let value = prompt::read_secret(name)?;
     let after = loaded.secrets.set(name, value);
     loaded.save(ui, &after, &[name])?;
@@ -30,6 +31,7 @@ pub(super) fn rotate(ui: &Ui, loaded: &LoadedSecrets, names: &[String]) -> Resul
     if let Some(name) = names.iter().find(|name| *name != CA_SECRET_NAME && !known.contains(name)) {
         return Err(loaded.unknown_secret_error(name));
     }
+    names.iter().try_for_each(|name| loaded.check_not_external(name))?;
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let (authority, values): (Vec<&str>, Vec<&str>) = names.iter().partition(|name| **name == CA_SECRET_NAME);
     let mut after = loaded.secrets.rotated(&values);

@@ -44,6 +44,10 @@ pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets) -> Result<(), Failure> {
     }
     let names = changed_names(&loaded.secrets, &edited);
     validate_edit(&edited, &names)?;
+    names
+        .iter()
+        .filter(|name| edited.get(name).is_some())
+        .try_for_each(|name| loaded.check_not_external(name))?;
     loaded.save(ui, &edited, &names.iter().map(String::as_str).collect::<Vec<_>>())?;
     ui.print_success(&format!("Changed {} in {}.\n", names.join(", "), loaded.display_path()))?;
     warn_about_weak_secrets(ui, &edited);

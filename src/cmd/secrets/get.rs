@@ -1,14 +1,18 @@
 //! `secrets get`: prints one secret. Only this command and `output` print secret values.
 
+use std::path::Path;
+
 use serde_json::json;
 
 use super::LoadedSecrets;
 use crate::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::CA_SECRET_NAME;
+use crate::workspace::external_secrets;
 
-pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets, name: &str) -> Result<(), Failure> {
-    let Some(value) = loaded.secrets.get(name) else {
+pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets, file: &Path, name: &str) -> Result<(), Failure> {
+    let external = external_secrets::read_one(&loaded.inventory, file, name)?;
+    let Some(value) = external.as_ref().or_else(|| loaded.secrets.get(name)) else {
         if name == CA_SECRET_NAME {
             let failure = Failure::new(Reason::Usage, "the private key of the CA cannot be printed");
             return Err(failure.hint("print the CA certificate with `hacluster output ca_certificate`"));

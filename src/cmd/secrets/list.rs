@@ -9,25 +9,33 @@ use crate::report::problems::format_location;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::secrets::{CA_SECRET_NAME, purpose};
+use crate::workspace::external_secrets;
 
 struct SecretRow {
     name: String,
     kind: String,
     uses: Vec<String>,
     is_stored: bool,
+    /// The source of an external secret.
+    source: Option<String>,
 }
 
 pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets) -> Result<(), Failure> {
     let rows = rows(loaded);
     for row in &rows {
         ui.json(&json!({
-            "type": "secret", "name": row.name, "kind": row.kind, "used": row.uses, "kept": row.is_stored
+            "type": "secret", "name": row.name, "kind": row.kind, "used": row.uses, "kept": row.is_stored,
+            "source": row.source,
         }))?;
     }
     let cells = rows.iter().map(|row| {
         let uses = if row.uses.is_empty() { "unused".to_owned() } else { row.uses.join("; ") };
-        let missing = if row.is_stored { "" } else { " (no value yet)" };
-        vec![row.name.clone(), row.kind.clone(), format!("{uses}{missing}")]
+        let note = match &row.source {
+            Some(source) => format!(" (from {source})"),
+            None if row.is_stored => String::new(),
+            None => " (no value yet)".to_owned(),
+        };
+        vec![row.name.clone(), row.kind.clone(), format!("{uses}{note}")]
     });
     ui.print(&format_table(&["NAME", "KIND", "USED FOR"], &cells.collect::<Vec<_>>()))?;
     ui.note(&format!("Values are in {}; `hacluster secrets get NAME` prints one.", loaded.display_path()));
@@ -41,6 +49,7 @@ fn rows(loaded: &LoadedSecrets) -> Vec<SecretRow> {
         kind: "certificate authority".to_owned(),
         uses: vec![format!("signs every certificate of the cluster{}", ca_rotation_note(loaded))],
         is_stored: true,
+        source: None,
     };
     let row = |name: String| {
         let references: Vec<&SecretReference> = referred.iter().filter(|one| one.name == name).collect();
@@ -48,7 +57,8 @@ fn rows(loaded: &LoadedSecrets) -> Vec<SecretRow> {
         let mut uses: Vec<String> = purpose(&name).map(str::to_owned).into_iter().collect();
         uses.extend(references.iter().map(|one| describe_reference(loaded, one)));
         let kind = if uses.is_empty() { "value".to_owned() } else { kind };
-        SecretRow { is_stored: loaded.secrets.get(&name).is_some(), kind, uses, name }
+        let source = external_secrets::source_of(&loaded.inventory, &name).map(|source| source.to_string());
+        SecretRow { is_stored: loaded.secrets.get(&name).is_some(), source, kind, uses, name }
     };
     [authority].into_iter().chain(loaded.known_names().into_iter().map(row)).collect()
 }

@@ -24,7 +24,7 @@ use crate::inventory::{Inventory, nearest};
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsStore};
 
-use crate::workspace::secrets_access;
+use crate::workspace::{external_secrets, secrets_access};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Exit, Failure> {
     match command {
@@ -41,7 +41,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
         SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => {
             list::run(ui, &loaded)?;
         }
-        SecretsCommand::Get { name } => get::run(ui, &loaded, name)?,
+        SecretsCommand::Get { name } => get::run(ui, &loaded, &globals.file, name)?,
         SecretsCommand::Set { name } => change::set(ui, &loaded, name)?,
         SecretsCommand::Edit => edit::run(ui, &loaded)?,
         SecretsCommand::Rotate { names } => change::rotate(ui, &loaded, names)?,
@@ -83,11 +83,20 @@ impl LoadedSecrets {
         Ok(())
     }
 
+    /// Fails if `name` is external, because a stored value would have no effect.
+    fn check_not_external(&self, name: &str) -> Result<(), Failure> {
+        let Some(source) = external_secrets::source_of(&self.inventory, name) else { return Ok(()) };
+        let message = format!("cannot change {name}: its value comes from {source}");
+        Err(Failure::new(Reason::Usage, message)
+            .hint("change the value at its source, or remove the secret from [[secrets.external]]"))
+    }
+
     /// Returns every known secret name: stored, built in, or referred to by the inventory.
     fn known_names(&self) -> Vec<String> {
         let stored = self.secrets.iter().map(|(name, _)| name.to_owned());
         let mut names: Vec<String> = stored.chain(BUILTIN_SECRETS.map(str::to_owned)).collect();
         names.extend(self.inventory.secrets_referred().into_iter().map(|one| one.name));
+        names.extend(self.inventory.secrets.external.iter().map(|secret| secret.name.to_string()));
         names.sort();
         names.dedup();
         names

@@ -31,8 +31,8 @@ use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, Salvage, Secrets, SecretsError, generation_number};
 use crate::workspace::Workspace;
-use crate::workspace::operator_key;
 use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::{external_secrets, operator_key};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
@@ -141,7 +141,9 @@ fn recover(
 
 fn required_names(workspace: &Workspace, used: &BTreeSet<String>, given: &[String]) -> BTreeSet<String> {
     let of_components = workspace.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
-    used.iter().chain(given).cloned().chain(BUILTIN_SECRETS.map(str::to_owned)).chain(of_components).collect()
+    let names =
+        used.iter().chain(given).cloned().chain(BUILTIN_SECRETS.map(str::to_owned)).chain(of_components);
+    names.filter(|name| external_secrets::source_of(&workspace.inventory, name).is_none()).collect()
 }
 
 fn read_back(common: &Sighting, others: &[Sighting]) -> Outcome {
