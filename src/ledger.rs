@@ -34,6 +34,16 @@ pub struct Ledger {
     /// The newest version (generation) of the secrets from which the host has received any value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets: Option<String>,
+    /// The git commit from which the last run that changed the cluster was started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub applied: Option<AppliedCommit>,
+}
+
+/// A git commit of the inventory, and the user who applied it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct AppliedCommit {
+    pub commit: String,
+    pub user: Option<String>,
 }
 
 /// The ledger fields that every command needs. Parsing only these fields takes a tenth of the time of parsing
@@ -47,6 +57,8 @@ pub struct LedgerHeader {
     pub cluster: String,
     #[serde(default)]
     pub secrets: Option<String>,
+    #[serde(default)]
+    pub applied: Option<AppliedCommit>,
 }
 
 impl LedgerHeader {

@@ -19,6 +19,14 @@ pub struct PlanArgs {
     /// Print one line per component: nodes, changes and interruptions.
     #[arg(long)]
     pub summary: bool,
+    /// Print the plan as Markdown, for a comment on a pull request.
+    #[arg(long, conflicts_with_all = ["summary", "json"])]
+    pub markdown: bool,
+    /// Write no file on this machine.
+    ///
+    /// Missing secrets get temporary values, and unknown host keys are refused instead of pinned.
+    #[arg(long, conflicts_with_all = ["html", "out"])]
+    pub no_write: bool,
     /// Do not show file diffs.
     #[arg(long)]
     pub no_diff: bool,

@@ -20,6 +20,7 @@ use crate::workspace::secrets_access::SecretsAccess;
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, Failure> {
     let start = Instant::now();
     let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    workspace.can_write_files = !args.no_write;
     let allowed = ownership::plan_permissions(&args.allow);
     ownership::mark_adopted(&mut workspace, &allowed.adopt)?;
     let selection = workspace.select_with_aliases(ui, &args.select)?;
@@ -44,15 +45,24 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     if let Some(path) = &args.html {
         html_file::write_html(&report.html(&html_file::current_time_text(), ui.is_verbose())?, path)?;
     }
-    let short = args.summary && !ui.is_quiet();
-    print_report(ui, &report, &if short { report.short_text(ui.paint()) } else { text(ui, &report) })?;
+    print_report(ui, &report, &requested_text(ui, &report, args))?;
     // If `apply` would refuse the plan, end the output with the reason.
-    if report.refusals.is_empty() {
+    if report.refusals.is_empty() && !args.markdown {
         ui.print_success(&describe_written_files(args))?;
     }
     let has_changes = reading.selected_changes().next().is_some();
     let changes = if args.detailed_exitcode && has_changes { Exit::Differs } else { Exit::Clean };
     Ok(changes.max(reading.selection_exit(&workspace, &options.selection)))
+}
+
+fn requested_text(ui: &Ui, report: &PlanReport, args: &PlanArgs) -> String {
+    if args.markdown {
+        report.markdown(ui.is_verbose())
+    } else if args.summary && !ui.is_quiet() {
+        report.short_text(ui.paint())
+    } else {
+        text(ui, report)
+    }
 }
 
 /// Describes the files written for `--html` and `--out`.

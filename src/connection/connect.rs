@@ -78,7 +78,7 @@ fn target(workspace: &Workspace, host: &Host, home: &UserEnvironment, keyring: &
         user: user.to_owned(),
         keyring: Arc::clone(keyring),
         known_hosts: known_hosts.clone(),
-        accept_new: ssh.host_keys == HostKeys::AcceptNew,
+        accept_new: ssh.host_keys == HostKeys::AcceptNew && workspace.can_write_files,
         connect_timeout: ssh.connect_timeout.length(),
         via,
     };

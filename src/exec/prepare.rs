@@ -51,7 +51,7 @@ impl Apply<'_> {
             time: now(),
             text,
             command: self.command.take(),
-            provenance: std::mem::take(&mut self.provenance),
+            provenance: self.provenance.clone(),
         })?;
         for record in &adopted {
             journal.write(record)?;

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use serde::{Deserialize, Serialize};
 
 use crate::inventory::base_file_of;
+use crate::ledger::AppliedCommit;
 use crate::replace::{parent_dir, resolve_symlinks};
 
 /// The user who started a run, and the version of the cluster's files that the run used. Records of
@@ -25,11 +26,7 @@ impl Provenance {
     /// Describes a run that this process starts with the given inventory file.
     pub fn detect(inventory: &Path) -> Self {
         let inventory = resolve_symlinks(inventory);
-        let git = || {
-            let mut git = Command::new("git");
-            git.args(["--no-optional-locks", "--literal-pathspecs", "-C"]).arg(parent_dir(&inventory));
-            git
-        };
+        let git = || git_beside(&inventory);
         let commit = output_of(git().args(["rev-parse", "--verify", "HEAD"]));
         let mut status = git();
         status.args(["status", "--porcelain", "--untracked-files=normal", "--"]);
@@ -42,6 +39,33 @@ impl Provenance {
         let user = user.or_else(|| output_of(Command::new("id").arg("-un")));
         Self { user, commit, has_uncommitted_changes }
     }
+
+    /// Returns the record for the ledgers, or `None` if the inventory is not in a git repository.
+    pub(super) fn applied_commit(&self) -> Option<AppliedCommit> {
+        Some(AppliedCommit { commit: self.commit.clone()?, user: self.user.clone() })
+    }
+
+    /// Returns whether the checkout of `inventory` certainly lacks `commit`. Without a repository, or in a
+    /// shallow clone, that is unknown.
+    pub fn is_missing_from_checkout(inventory: &Path, commit: &str) -> bool {
+        let git = || git_beside(&resolve_symlinks(inventory));
+        // The commit comes from a host, so it must not reach git as an option or an expression.
+        let is_hash = commit.len() >= 40 && commit.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_complete =
+            || output_of(git().args(["rev-parse", "--is-shallow-repository"])).as_deref() == Some("false");
+        let is_ancestor = || {
+            let output =
+                git().args(["merge-base", "--is-ancestor", commit, "HEAD"]).stdin(Stdio::null()).output();
+            output.is_ok_and(|output| output.status.success())
+        };
+        is_hash && is_complete() && !is_ancestor()
+    }
+}
+
+fn git_beside(file: &Path) -> Command {
+    let mut git = Command::new("git");
+    git.args(["--no-optional-locks", "--literal-pathspecs", "-C"]).arg(parent_dir(file));
+    git
 }
 
 /// Returns the trimmed output of `command`, or `None` if the command fails or prints nothing.

@@ -240,6 +240,7 @@ impl<'a> Apply<'a> {
             group_needs,
             cluster: self.cluster,
             inventory: self.inventory,
+            applied: self.provenance.applied_commit(),
             selection: self.selection,
             selected_hosts,
             run,

@@ -52,7 +52,7 @@ impl<'a> PlanReportBuilder<'a> {
                     ownership::override_advice(&path)
                 )
             });
-        let remarks = remarks.chain(overrides);
+        let remarks = remarks.chain(overrides).chain(self.workspace.unsaved_secrets_note());
         let lost = describe_destroyed_data(self.snapshot.selected_changes())
             .into_iter()
             .map(|data| format!("permanently deleted: {data}"));

@@ -12,3 +12,4 @@ pub(crate) mod ownership;
 pub(crate) mod redacted_fields;
 pub(crate) mod saved;
 pub(crate) mod snapshot;
+mod outdated_checkout;

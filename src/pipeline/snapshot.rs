@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::time::Instant;
 
+use super::outdated_checkout;
 use crate::connection::connect;
 use crate::error::{Exit, Failure};
 use crate::exec::{EventSink, HostResults, now, probe_all};
@@ -112,6 +113,9 @@ pub(crate) async fn take_snapshot(
         PlanSnapshot { observed, started_at, plan, left_out, effects, selection_text, contents, refusals };
     let mut reading = reading.select(workspace, &options.selection);
     run_preflight_checks(workspace, &mut reading, reached, sink).await;
+    if reading.selected_changes().next().is_some() {
+        reading.effects.extend(outdated_checkout::warnings(workspace, &reading.observed));
+    }
     Ok(reading)
 }
 

@@ -40,6 +40,7 @@ pub mod passphrase;
 pub mod plan;
 mod plan_entry;
 mod plan_new_resources;
+mod plan_markdown;
 pub mod plan_page;
 mod plan_overview;
 mod plan_text;

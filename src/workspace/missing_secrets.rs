@@ -75,8 +75,12 @@ impl Workspace {
                 "{file_name} is missing and may be in use on unreachable nodes ({down} of {total})"
             )));
         }
-        let _lock = self.store.lock()?;
         let secrets = Secrets::generate(self.name(), now())?;
+        if !self.can_write_files {
+            self.use_unsaved_secrets(secrets, &BUILTIN_SECRETS);
+            return Ok(());
+        }
+        let _lock = self.store.lock()?;
         self.store.create(&secrets)?;
         let advice = match self.store.form()? {
             Some(SecretsFileForm::Encrypted) => "The file is encrypted, so keep it with the inventory",
@@ -110,7 +114,6 @@ impl Workspace {
         if names.is_empty() {
             return Ok(());
         }
-        let path = self.secrets_path();
         for (host, facts) in &observed.facts {
             let ledger = observed.read_ledger(facts).unwrap_or_default();
             let was_applied = |(name, id): &&(String, String)| {
@@ -125,12 +128,37 @@ impl Workspace {
         }
         let stored: Vec<&str> = secrets.iter().map(|(name, _)| name).collect();
         Problems::check(self.unknown_secret_problems(&names, &stored))?;
+        self.add_generated_secrets(secrets.as_ref().clone(), &names, ui)
+    }
+
+    fn add_generated_secrets(&mut self, secrets: Secrets, names: &[&str], ui: &Ui) -> Result<(), Failure> {
+        if !self.can_write_files {
+            self.use_unsaved_secrets(secrets.with_generated(names), names);
+            return Ok(());
+        }
         let _lock = self.store.lock()?;
-        let updated = self.store.load()?.unwrap_or_else(|| secrets.as_ref().clone()).with_generated(&names);
+        let updated = self.store.load()?.unwrap_or(secrets).with_generated(names);
         self.store.replace(&updated)?;
-        ui.note(&format!("Generated {} in {}.", names.join(", "), path.display()));
+        ui.note(&format!("Generated {} in {}.", names.join(", "), self.secrets_path().display()));
         self.use_secrets(updated);
         Ok(())
+    }
+
+    fn use_unsaved_secrets(&mut self, secrets: Secrets, names: &[&str]) {
+        self.unsaved_secrets.extend(names.iter().map(|name| (*name).to_owned()));
+        self.use_secrets(secrets);
+    }
+
+    /// Returns a note for the plan if it uses secrets that are not stored.
+    pub(crate) fn unsaved_secrets_note(&self) -> Option<String> {
+        (!self.unsaved_secrets.is_empty()).then(|| {
+            format!(
+                "This plan uses temporary values for secrets that {} lacks: {}. Run `hacluster plan` without \
+                 --no-write to generate them",
+                self.secrets_path().display(),
+                self.unsaved_secrets.join(", ")
+            )
+        })
     }
 
     /// Returns a secret that a component needs and that the open secrets file does not hold yet.

@@ -67,6 +67,10 @@ pub(crate) struct Workspace {
     pub(crate) file: PathBuf,
     /// Whether the workspace was prepared for the `destroy` command.
     pub(crate) is_destroying: bool,
+    /// Whether the command may store generated secrets and pin host keys.
+    pub(crate) can_write_files: bool,
+    /// The secrets that were generated for this command only, because it may not store them.
+    pub(crate) unsaved_secrets: Vec<String>,
     external_secrets: ExternalValues,
     templates: Option<PathBuf>,
 }
@@ -116,21 +120,16 @@ impl Workspace {
         user_files::attach_local_files(&mut resources, &globals.file, &inventory, &files, &renderer);
         check_pins(&inventory, &resources, &mut problems);
         let workspace = Self {
-            hosts: inventory.hosts(),
-            file: globals.file.clone(),
             graph: Graph::build(&resources, &playbooks)?,
-            inventory,
             playbooks,
             playbook_files: files,
             resources,
-            renderer,
             mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
             secrets,
-            store,
             secrets_unavailable: unavailable,
             external_secrets: external,
-            is_destroying: false,
             templates,
+            ..Self::without_resources(globals, inventory, renderer, store)?
         };
         problems.extend(workspace.missing_templates());
         Ok((workspace, problems))
@@ -140,6 +139,16 @@ impl Workspace {
     /// yet.
     pub(crate) fn from_draft(globals: &Globals, sketch: &InventoryDraft) -> Result<Self, Failure> {
         let inventory = sketch.connection_inventory()?;
+        let store = secrets_access::secrets_store(globals, &inventory);
+        Self::without_resources(globals, inventory, Renderer::new(None, None), store)
+    }
+
+    fn without_resources(
+        globals: &Globals,
+        inventory: Inventory,
+        renderer: Renderer,
+        store: SecretsStore,
+    ) -> Result<Self, Failure> {
         Ok(Self {
             hosts: inventory.hosts(),
             file: globals.file.clone(),
@@ -147,13 +156,15 @@ impl Workspace {
             playbooks: Vec::new(),
             playbook_files: SourceFiles::new(),
             resources: Vec::new(),
-            renderer: Renderer::new(None, None),
+            renderer,
             secrets: None,
             mask: SecretMask::default(),
-            store: secrets_access::secrets_store(globals, &inventory),
+            store,
             secrets_unavailable: None,
             external_secrets: ExternalValues::new(),
             is_destroying: false,
+            can_write_files: true,
+            unsaved_secrets: Vec::new(),
             templates: None,
             inventory,
         })

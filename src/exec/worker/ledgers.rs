@@ -128,6 +128,7 @@ impl Worker<'_> {
             // secrets is refused.
             let current_generation = self.planner.secrets.and_then(|secrets| secrets.generation());
             ledger.secrets = current_generation.map(str::to_owned).or(ledger.secrets);
+            ledger.applied.clone_from(&self.applied);
             if old.as_ref() != Some(&ledger) {
                 ledgers.insert(host.clone(), ledger);
             }
