@@ -29,6 +29,7 @@ mod secrets;
 #[path = "lab/measurement_file.rs"]
 mod measurement_file;
 mod ssh;
+mod team;
 mod error_messages;
 mod vagrant;
 mod validate;

@@ -4,7 +4,7 @@ use super::ssh;
 use crate::cli::{Globals, PsqlArgs};
 use crate::component::pgbackrest::Instance;
 use crate::error::{Exit, Failure, Reason};
-use crate::inventory::Host;
+use crate::inventory::{Host, Sudo};
 use crate::report::ui::Ui;
 use crate::shell::words;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -28,7 +28,13 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PsqlArgs) -> Result<Exit, F
     };
     // A terminal would add carriage returns to redirected output, and mix errors into it.
     let terminal = if ui.is_interactive() { "-t" } else { "-T" };
-    let command = remote_command(&instance, &host.ssh_user, &args.arguments);
+    // sudo prompts for the password itself, because the session's input belongs to the user.
+    let sudo = match (&*host.ssh_user, workspace.inventory.ssh.sudo) {
+        ("root", _) => "",
+        (_, Sudo::Password) if ui.is_interactive() => "sudo ",
+        _ => "sudo -n ",
+    };
+    let command = remote_command(&instance, sudo, &args.arguments);
     Err(ssh::exec_ssh(&workspace, &name, &[terminal], &[command]))
 }
 
@@ -45,8 +51,7 @@ fn find_instance(workspace: &Workspace, component: Option<&str>) -> Result<Insta
     })
 }
 
-fn remote_command(instance: &Instance, ssh_user: &str, arguments: &[String]) -> String {
-    let sudo = if ssh_user == "root" { "" } else { "sudo -n " };
+fn remote_command(instance: &Instance, sudo: &str, arguments: &[String]) -> String {
     format!(
         "{sudo}setpriv --reuid=postgres --regid=postgres --init-groups --reset-env \
          env --chdir=/var/lib/postgresql LANG=C.UTF-8 psql -p {} {}",

@@ -15,6 +15,7 @@ use super::keys::SshKeyFiles;
 use super::no_host_error;
 use super::source_location;
 use super::ssh_host;
+use super::sudo_password;
 use crate::component::peer_probe;
 use crate::error::{Failure, Reason};
 use crate::exec::{EventSink, HostResults, connect, now, probe_all};
@@ -97,7 +98,7 @@ pub(crate) async fn resolve_targets(
     names: &[String],
 ) -> Result<(Vec<SshTarget>, Vec<String>), Failure> {
     let has_jump_hosts = workspace.hosts.iter().any(|host| !host.ssh_jump.is_empty());
-    let keyring = if has_jump_hosts { load_keyring(workspace).await? } else { Arc::default() };
+    let keyring = if has_jump_hosts { Arc::new(load_ssh_keys(workspace).await?) } else { Arc::default() };
     let hosts: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
     let hops =
         |target| std::iter::successors(Some(Arc::new(target)), |next: &Arc<SshTarget>| next.via.clone());
@@ -110,14 +111,19 @@ pub(crate) async fn resolve_targets(
     Ok((names.iter().filter_map(find).collect(), unknown_names))
 }
 
-/// Loads the private keys, prompting for a passphrase if necessary.
+/// Loads the private keys and the sudo password, prompting if necessary.
 pub(crate) async fn load_keyring(workspace: &Workspace) -> Result<Arc<Keyring>, Failure> {
+    let keys = load_ssh_keys(workspace).await?;
+    Ok(Arc::new(Keyring { sudo_password: sudo_password::load(workspace)?, ..keys }))
+}
+
+async fn load_ssh_keys(workspace: &Workspace) -> Result<Keyring, Failure> {
     let (home, ssh) = (UserEnvironment::from_env(), &workspace.inventory.ssh);
     let default_paths = || DEFAULT_KEYS.iter().map(|name| home.home_dir.join(".ssh").join(name)).collect();
     let paths = ssh.key.as_ref().map_or_else(default_paths, |key| vec![resolve_path(workspace, &home, key)]);
     let files = SshKeyFiles { paths, is_explicit: ssh.key.is_some() };
     let keyring = keys::load_keyring(&files, home.agent_socket.clone().filter(|_| ssh.agent)).await;
-    keyring.map(Arc::new).map_err(|failure| source_location::add_key_hint(workspace, failure, "ssh.key"))
+    keyring.map_err(|failure| source_location::add_key_hint(workspace, failure, "ssh.key"))
 }
 
 /// Resolves a path from the inventory to a file on this machine.

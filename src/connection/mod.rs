@@ -13,3 +13,4 @@ pub(crate) mod no_host_error;
 pub(crate) mod source_location;
 pub(crate) mod ssh_host;
 pub(crate) mod unlocked_hosts;
+mod sudo_password;

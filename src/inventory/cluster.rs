@@ -21,6 +21,11 @@ choice! {
     TlsVersion: "\"1.2\" or \"1.3\"" { Tls12 = "1.2", Tls13 = "1.3" }
 }
 
+choice! {
+    /// How an SSH user other than root authenticates to sudo.
+    Sudo: "\"nopasswd\" or \"password\"" { Nopasswd = "nopasswd", Password = "password" }
+}
+
 table! {
     /// `[cluster]`
     Cluster {
@@ -78,6 +83,8 @@ table! {
     Ssh {
         /// SSH user; must be root or have sudo privileges
         user: User = "root".into();
+        /// "password" prompts for the user's sudo password, or reads the external secret `sudo-password`
+        sudo: Sudo = Sudo::Nopasswd;
         /// SSH port
         port: u16 = 22;
         /// path of the private key on the machine that runs hacluster

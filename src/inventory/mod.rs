@@ -66,7 +66,7 @@ mod virtual_router;
 
 pub use base_file::base_file_of;
 pub use catalog::Catalog;
-pub use cluster::{Cluster, ExternalSecret, HostKeys, Network, Node, Secrets, Site, Ssh, Truenas, Vip};
+pub use cluster::{Cluster, ExternalSecret, HostKeys, Network, Node, Secrets, Site, Ssh, Sudo, Truenas, Vip};
 pub use codes::{codes, explain};
 pub use component::{Component, components};
 pub use declaration::{Declaration, Setting};

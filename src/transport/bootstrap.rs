@@ -68,10 +68,30 @@ pub(super) fn env_arguments(home: &str, stdin: StdinMode, bytes: usize) -> [Stri
     ["-i", &format!("HOME={home}"), "LC_ALL=C", PATH, program, option, &text].map(str::to_owned)
 }
 
+/// The way in which a command becomes root.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Elevation {
+    /// The user is root.
+    None,
+    Sudo,
+    /// sudo reads a password from the first line of standard input.
+    SudoWithPassword,
+}
+
+/// The command that succeeds only if sudo never requires a password. `-k` ignores cached credentials.
+pub(super) const PASSWORDLESS_TEST: &str = "env LC_ALL=C sudo -n -k /usr/bin/env true";
+/// The command that succeeds if standard input has the correct password.
+pub(super) const PASSWORD_TEST: &str = "env LC_ALL=C sudo -S -k -p '' /usr/bin/env true";
+
 /// Returns the command for an SSH `exec` request, which the user's login shell runs. It runs sudo
 /// in the C locale so that its error messages can be recognized.
-pub(super) fn exec_command(user: &str, stdin: StdinMode, bytes: usize) -> String {
-    let sudo = if user == "root" { "" } else { "env LC_ALL=C sudo -n " };
+pub(super) fn exec_command(elevation: Elevation, stdin: StdinMode, bytes: usize) -> String {
+    let sudo = match elevation {
+        Elevation::None => "",
+        Elevation::Sudo => "env LC_ALL=C sudo -n ",
+        // With `-k`, sudo always consumes the password, which would otherwise be read as part of the script.
+        Elevation::SudoWithPassword => "env LC_ALL=C sudo -S -k -p '' ",
+    };
     let [args @ .., text] = env_arguments("/root", stdin, bytes);
     format!("{sudo}{ENV} {} '{text}'", args.join(" "))
 }
@@ -151,7 +171,7 @@ mod tests {
             ["https_proxy", "LD_PRELOAD", "POSIXLY_CORRECT", "TMPDIR", "PGHOST", "BASH_ENV", "LANG"];
         let script = payload("env | grep -v ^PWD= | sort");
         let mut child = Command::new("/bin/sh")
-            .args(["-c", &exec_command("root", StdinMode::Empty, script.len())])
+            .args(["-c", &exec_command(Elevation::None, StdinMode::Empty, script.len())])
             .envs(host_variables.map(|name| (name, "/nowhere")))
             .envs([("HOME", "/nowhere"), ("PATH", "/nowhere")])
             .stdin(Stdio::piped())
@@ -170,9 +190,10 @@ mod tests {
 
     #[test]
     fn only_non_root_users_use_sudo() {
-        assert!(exec_command("root", StdinMode::Lines, 1).starts_with("/usr/bin/env -i "));
+        assert!(exec_command(Elevation::None, StdinMode::Lines, 1).starts_with("/usr/bin/env -i "));
         assert!(
-            exec_command("ops", StdinMode::Lines, 1).starts_with("env LC_ALL=C sudo -n /usr/bin/env -i ")
+            exec_command(Elevation::Sudo, StdinMode::Lines, 1)
+                .starts_with("env LC_ALL=C sudo -n /usr/bin/env -i ")
         );
         for stdin in [StdinMode::Empty, StdinMode::Watched, StdinMode::Lines] {
             assert!(!env_arguments("/root", stdin, 1).concat().contains(['\'', '!']));

@@ -9,6 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use russh::keys::{self, Certificate, PrivateKey, PublicKey};
 
 use super::certificate;
+use super::sudo_password::SudoPassword;
 use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::secret::Secret;
 
@@ -23,6 +24,8 @@ pub struct Keyring {
     pub skipped: Vec<String>,
     /// The socket of an SSH agent (`SSH_AUTH_SOCK`), which is tried after the key files.
     pub agent: Option<PathBuf>,
+    /// The password for hosts on which sudo requires one.
+    pub sudo_password: Option<SudoPassword>,
 }
 
 /// A decrypted private key that is ready to sign.

@@ -4,6 +4,7 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MissingPrivilege {
     PasswordRequired,
+    WrongPassword,
     NotPermitted,
     TerminalRequired,
     SudoNotInstalled,
@@ -17,6 +18,7 @@ impl MissingPrivilege {
     pub(super) fn why(self) -> &'static str {
         match self {
             Self::PasswordRequired => "sudo requires a password",
+            Self::WrongPassword => "sudo rejected the password",
             Self::NotPermitted => "sudo does not allow this user to run a shell as root",
             Self::TerminalRequired => "sudo requires a terminal (requiretty)",
             Self::SudoNotInstalled => "sudo is not installed",
@@ -35,7 +37,11 @@ impl MissingPrivilege {
             |line: String| format!("add `{line}` to /etc/sudoers.d/zz-hacluster (check with `visudo -c`)");
         let allow_all = || line(format!("{user} ALL=(root) NOPASSWD: ALL"));
         match self {
-            Self::PasswordRequired | Self::NotPermitted => allow_all(),
+            Self::PasswordRequired => allow_all() + "; or set sudo = \"password\" in [ssh]",
+            Self::WrongPassword => {
+                format!("check the account with `passwd -S {user}`; or use another password")
+            }
+            Self::NotPermitted => allow_all(),
             Self::TerminalRequired => line(format!("Defaults:{user} !requiretty")),
             Self::SudoNotInstalled => format!("run `apt-get install sudo` and {}", allow_all()),
             Self::NoExec => line(format!("Defaults:{user} !noexec")) + " and remove any `NOEXEC:` tag",

@@ -39,6 +39,7 @@ mod probe;
 mod socket;
 pub mod ssh;
 mod sudo;
+mod sudo_password;
 mod target;
 
 use std::sync::Arc;
@@ -56,6 +57,7 @@ pub use output::{LineCallback, OUTPUT_LIMIT, Output};
 pub use pin::pin_host_key;
 pub use probe::{ProbeOutput, ProbeScript, Prober, WriteProtection};
 pub use russh::keys::PublicKey;
+pub use sudo_password::SudoPassword;
 pub use target::{SshTarget, expand_home};
 
 use bootstrap::StdinMode;

@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use russh::client::Handle;
 use russh::{ChannelOpenFailure, Disconnect};
-use tokio::sync::{Mutex, Semaphore, mpsc};
+use tokio::sync::{Mutex, OnceCell, Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
-use super::bootstrap::{self, StdinMode};
+use super::bootstrap::{self, Elevation, StdinMode};
 use super::channel::{ChannelLease, CommandEnd, run_command};
 use super::dial::Dialer;
 use super::error::TransportError;
 use super::handshake::HostKeyGuard;
 use super::held_process::{HeldProcess, PumpChannels};
+use super::missing_privilege::MissingPrivilege;
 use super::output::{LineCallback, Output, OutputCollector};
 use super::sudo;
 use super::target::SshTarget;
@@ -27,6 +28,8 @@ use super::target::SshTarget;
 const MAX_BUSY_CHANNELS: usize = 4;
 /// The delays between attempts to open a channel, 5.1 s in total.
 const RETRY_DELAYS_MS: [u64; 9] = [10, 20, 40, 80, 160, 320, 640, 1280, 2560];
+/// The additional time for the verification of a sudo password. PAM delays each failure by some seconds.
+const PAM_DELAY: Duration = Duration::from_secs(10);
 
 /// An open, authenticated connection to one host. It is cheap to clone.
 #[derive(Clone)]
@@ -46,6 +49,8 @@ struct SshSessionInner {
     /// requesting a second channel. Nagle's algorithm in sshd would delay that second response by
     /// 40 ms.
     spare: Mutex<Option<ChannelLease>>,
+    /// The way in which scripts become root, which is determined before the first script.
+    elevation: OnceCell<Elevation>,
 }
 
 impl std::fmt::Debug for SshSession {
@@ -69,6 +74,7 @@ impl SshSession {
             dialer: dialer.clone(),
             channel_permits: Arc::new(Semaphore::new(MAX_BUSY_CHANNELS)),
             spare: Mutex::new(None),
+            elevation: OnceCell::new(),
         });
         tokio::spawn(SshSessionInner::refill_spare(Arc::clone(&inner)));
         Ok(Self { inner })
@@ -87,11 +93,58 @@ impl SshSession {
         limit: Duration,
         on_line: Option<LineCallback<'_>>,
     ) -> Result<Output, TransportError> {
+        let (command, payload) = self.prepare(script, stdin).await?;
+        debug!(node = %self.inner.target.name, bytes = script.len(), ?limit, "running a script");
+        self.exec(command, payload, stdin, limit, on_line).await
+    }
+
+    /// Returns the command that runs `script` as root, and the bytes to send to that command.
+    async fn prepare(&self, script: &str, stdin: StdinMode) -> Result<(String, Vec<u8>), TransportError> {
+        let elevation = *self.inner.elevation.get_or_try_init(|| Box::pin(self.find_elevation())).await?;
+        let payload = bootstrap::payload(script);
+        let command = bootstrap::exec_command(elevation, stdin, payload.len());
+        Ok(match &self.inner.target.keyring.sudo_password {
+            Some(password) if elevation == Elevation::SudoWithPassword => {
+                (command, [password.line(), payload].concat())
+            }
+            _ => (command, payload),
+        })
+    }
+
+    /// Determines whether sudo requires the password, and if so verifies it. The verification sends nothing
+    /// but the password, because after a wrong one sudo would read the lines of a script as further attempts.
+    async fn find_elevation(&self) -> Result<Elevation, TransportError> {
+        let SshTarget { name: node, user, keyring, connect_timeout, .. } = &self.inner.target;
+        let Some(password) = keyring.sudo_password.as_ref().filter(|_| user != "root") else {
+            return Ok(if user == "root" { Elevation::None } else { Elevation::Sudo });
+        };
+        if password.is_rejected_by(node) {
+            return Err(sudo::no_root_error(node, user, MissingPrivilege::WrongPassword));
+        }
+        let lacks = |result: &Result<Output, TransportError>, lack| matches!(result, Err(TransportError::NoRoot(error)) if error.lack == lack);
+        let (test, limit) = (bootstrap::PASSWORDLESS_TEST.to_owned(), *connect_timeout + PAM_DELAY);
+        let without_password = self.exec(test, Vec::new(), StdinMode::Empty, limit, None).await;
+        if !lacks(&without_password, MissingPrivilege::PasswordRequired) {
+            return without_password.map(|_| Elevation::Sudo);
+        }
+        let command = bootstrap::PASSWORD_TEST.to_owned();
+        let with_password = self.exec(command, password.line(), StdinMode::Empty, limit, None).await;
+        if lacks(&with_password, MissingPrivilege::WrongPassword) {
+            password.record_rejection(node);
+        }
+        with_password.map(|_| Elevation::SudoWithPassword)
+    }
+
+    async fn exec(
+        &self,
+        command: String,
+        payload: Vec<u8>,
+        stdin: StdinMode,
+        limit: Duration,
+        on_line: Option<LineCallback<'_>>,
+    ) -> Result<Output, TransportError> {
         let SshTarget { name: node, user, .. } = &self.inner.target;
         let lease = self.inner.lease_channel().await?;
-        debug!(%node, bytes = script.len(), ?limit, "running a script");
-        let payload = bootstrap::payload(script);
-        let command = bootstrap::exec_command(user, stdin, payload.len());
         let (input, receiver) = mpsc::unbounded_channel();
         // Sending cannot fail because the receiver is still in scope.
         let _ = input.send(payload);
@@ -113,9 +166,8 @@ impl SshSession {
 
     pub(super) async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
         let inner = Arc::clone(&self.inner);
+        let (command, payload) = self.prepare(script, StdinMode::Lines).await?;
         let lease = inner.lease_channel().await?;
-        let payload = bootstrap::payload(script);
-        let command = bootstrap::exec_command(&inner.target.user, StdinMode::Lines, payload.len());
         HeldProcess::start(
             &self.inner.target.name,
             inner.target.connect_timeout,

@@ -1,11 +1,13 @@
-//! Recognizes failures of `sudo -n` from the exit status and standard error.
+//! Recognizes failures of sudo from the exit status and standard error.
 
 use super::error::{NoRoot, TransportError};
 use super::missing_privilege::MissingPrivilege;
 use super::output::Output;
 
 /// The error messages of sudo 1.9 and sudo-rs, each with its cause. The first match wins.
-const SUDO_MESSAGES: [(&str, MissingPrivilege); 13] = [
+const SUDO_MESSAGES: [(&str, MissingPrivilege); 15] = [
+    ("Sorry, try again", MissingPrivilege::WrongPassword),
+    ("Authentication failed, try again", MissingPrivilege::WrongPassword),
     ("you must have a tty to run sudo", MissingPrivilege::TerminalRequired),
     ("a password is required", MissingPrivilege::PasswordRequired),
     ("interactive authentication is required", MissingPrivilege::PasswordRequired),
@@ -31,7 +33,11 @@ pub(super) fn check_for_failure(node: &str, user: &str, output: &Output) -> Resu
     }
     let stderr = output.stderr_text();
     let Some(lack) = diagnose(output.status, &stderr) else { return Ok(()) };
-    Err(TransportError::NoRoot(Box::new(NoRoot { node: node.to_owned(), user: user.to_owned(), lack })))
+    Err(no_root_error(node, user, lack))
+}
+
+pub(super) fn no_root_error(node: &str, user: &str, lack: MissingPrivilege) -> TransportError {
+    TransportError::NoRoot(Box::new(NoRoot { node: node.to_owned(), user: user.to_owned(), lack }))
 }
 
 fn diagnose(status: i32, stderr: &str) -> Option<MissingPrivilege> {

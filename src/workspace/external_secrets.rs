@@ -8,6 +8,9 @@ use crate::replace::parent_dir;
 use crate::secret::Secret;
 use crate::secrets::{ExternalValues, SecretSource};
 
+/// The name of the external secret for `ssh.sudo`. Templates cannot read it.
+pub(crate) const SUDO_PASSWORD: &str = "sudo-password";
+
 /// Returns the source of the secret `name`, or `None` if that secret is not external.
 pub(crate) fn source_of<'a>(inventory: &'a Inventory, name: &str) -> Option<SecretSource<'a>> {
     let secret = inventory.secrets.external.iter().find(|secret| *secret.name == *name)?;
@@ -32,7 +35,9 @@ pub(crate) fn read_one(inventory: &Inventory, file: &Path, name: &str) -> Result
 /// unreachable server would fail again for each secret.
 pub(super) fn read_all(inventory: &Inventory, file: &Path) -> Result<ExternalValues, Problems> {
     let mut values = ExternalValues::new();
-    for name in inventory.secrets.external.iter().map(|secret| &*secret.name) {
+    for name in
+        inventory.secrets.external.iter().map(|secret| &*secret.name).filter(|name| *name != SUDO_PASSWORD)
+    {
         values.extend(read_one(inventory, file, name)?.map(|value| (name.to_owned(), value)));
     }
     Ok(values)

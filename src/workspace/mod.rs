@@ -31,7 +31,7 @@ pub(crate) mod version_pins;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::builtin::SourceFiles;
 use crate::cli::{Globals, SelectArgs};
@@ -46,6 +46,7 @@ use crate::problem::{Problem, Problems};
 use crate::redact::SecretMask;
 use crate::render::Renderer;
 use crate::secrets::{ExternalValues, Secrets, SecretsStore};
+use crate::transport::SudoPassword;
 use flatten::flatten_inventory;
 use secrets_access::{SecretsAccess, SecretsAtStart, load_secrets};
 
@@ -71,6 +72,7 @@ pub(crate) struct Workspace {
     pub(crate) can_write_files: bool,
     /// The secrets that were generated for this command only, because it may not store them.
     pub(crate) unsaved_secrets: Vec<String>,
+    pub(crate) sudo_password: OnceLock<SudoPassword>,
     external_secrets: ExternalValues,
     templates: Option<PathBuf>,
 }
@@ -165,6 +167,7 @@ impl Workspace {
             is_destroying: false,
             can_write_files: true,
             unsaved_secrets: Vec::new(),
+            sudo_password: OnceLock::new(),
             templates: None,
             inventory,
         })

@@ -1,0 +1,35 @@
+# shellcheck shell=bash source-path=SCRIPTDIR
+# sudo with a password: a wrong one is tried once, and the right one never reaches a script or a log.
+. "$(dirname "$0")/common.sh"
+
+create_project 'user = "admin"' 'key = "key"'
+trust_node
+expect 4 hacluster plan
+has 'sudo = "password"'
+
+echo 'sudo = "password"' >>cluster.toml
+expect 1 hacluster plan
+has 'without a terminal'
+# `script` provides a terminal, on which the password is typed after the prompt.
+# shellcheck disable=SC2094 # the loop waits for the prompt in the output
+(for _ in {1..600}; do grep -qs 'sudo password' typed && break; sleep 0.1; done; sleep 1; echo "$PASSWORD") |
+    script -qefc 'hacluster plan' /dev/null >typed
+grep -q '1 to add' typed
+
+printf '%s\n' '[[secrets.external]]' 'name = "sudo-password"' 'env = "PASSWORD"' >>cluster.toml
+: >/var/log/sudo.log
+PASSWORD=wrong expect 4 hacluster apply --auto-approve
+has 'sudo rejected the password'
+[[ $(grep -o '[0-9]* incorrect password attempt' /var/log/sudo.log) == '1 incorrect password attempt' ]]
+[[ ! -e /etc/example.conf ]]
+
+expect 0 hacluster --debug apply --auto-approve
+lacks "$PASSWORD"
+grep -q 192.0.2.1 /etc/example.conf
+expect 0 hacluster plan --detailed-exitcode
+expect 1 grep -rF "$PASSWORD" /var/log /var/lib /run/hacluster "$HOME"
+
+# A user whose sudo needs no password works with the same settings.
+sed -i 's/"admin"/"robot"/; s/192.0.2.1"/192.0.2.2"/' cluster.toml
+PASSWORD=wrong expect 0 hacluster apply --auto-approve
+grep -q 192.0.2.2 /etc/example.conf
