@@ -199,10 +199,7 @@ fn example_inventories_are_valid_and_cover_every_table() {
         assert_eq!(errors, "", "{name}");
         // `[[site]]` is not required, because both example clusters have a single site.
         let tables = Catalog::built_in().schema().tables().map(|(table, _)| table);
-        // `[[secrets.external]]` needs a source on the control machine, so the GitOps example covers it.
-        let gitops = include_str!("../docs/examples/gitops/production.toml");
-        assert!(gitops.contains("\n[[secrets.external]]\n"));
-        for table in tables.filter(|table| !["", "site", "secrets.external"].contains(table)) {
+        for table in tables.filter(|table| !["", "site"].contains(table)) {
             assert!(read.location_of(table).is_some(), "{name} has no [{table}]");
         }
         assert_eq!(read.votes().tolerated(), ["any 2 nodes", "nas"], "{name}");
