@@ -64,12 +64,29 @@ fn tables_are_merged_and_lists_are_replaced() {
 #[test]
 fn errors_name_the_file_and_line_that_sets_the_value() {
     let base = VALID_INVENTORY.replace("version = 17", "verison = 17");
-    insta::assert_snapshot!(errors(&project(&base, "[timescaledb]\nport = 'x'\n")), @"");
+    insta::assert_snapshot!(errors(&project(&base, "[timescaledb]\nport = 'x'\n")), @r"
+    cluster.toml:5 HAC-E012 `timescaledb.port` is \'x\', a string; expected a port from 1 to 65535
+    shared/base.toml:25 HAC-E010 unknown key `verison` in [postgres]
+    ");
     let conflict = project(VALID_INVENTORY, "[vip]\ndatabase = '192.168.15.102'\n");
-    insta::assert_snapshot!(errors(&conflict), @"");
+    insta::assert_snapshot!(errors(&conflict), @r#"cluster.toml:5 HAC-E021 VIP 192.168.15.102 is already the address of node "node2" (shared/base.toml:13:11: node "node2" uses it here)"#);
     // This rule runs after the inventory is loaded.
     let unused_pin = project(&format!("{VALID_INVENTORY}[packages.versions]\nnothing = '1.0'\n"), "");
-    insta::assert_snapshot!(unused_pin.run(&["validate"]).err, @"");
+    insta::assert_snapshot!(unused_pin.run(&["validate"]).err, @r#"
+    HAC-E043
+
+      × `packages.versions.nothing` has no effect: no step installs "nothing"
+        ╭─[shared/base.toml:30:1]
+     29 │ [packages.versions]
+     30 │ nothing = '1.0'
+        · ───────
+        ╰────
+      help: the playbooks install these packages: ca-certificates, chrony, curl, etcd-client,
+            etcd-server, iproute2, keepalived, openssl, patroni, postgresql-17,
+            postgresql-17-timescaledb, postgresql-client-17, procps, python3-etcd
+
+    error: 1 problem
+    "#);
 }
 
 #[test]
@@ -80,14 +97,23 @@ fn an_unusable_base_file_is_an_error() {
     assert!(!literal.run(&["validate"]).err.contains("hunter2"));
     let not_toml = TestProject::new(&OVERLAY.replace("base.toml", "notes.txt"));
     let all = [nested, syntax, literal, not_toml, TestProject::new(OVERLAY)];
-    insta::assert_snapshot!(all.iter().map(errors).collect::<String>(), @"");
+    insta::assert_snapshot!(all.iter().map(errors).collect::<String>(), @"
+    shared/base.toml:2 HAC-E243 a base file cannot extend another file
+    shared/base.toml:3 HAC-E001 `subnet` is 10.0.0.0/24 without quotes; a string must be quoted
+    shared/base.toml:2 HAC-E060 `password` contains a literal secret
+    cluster.toml:3 HAC-E243 the base file shared/notes.txt is not a .toml file
+    cluster.toml:3 HAC-E243 cannot read the base file shared/base.toml: No such file or directory (os error 2)
+    ");
 }
 
 #[test]
 fn no_command_rewrites_the_base_file() {
     let project = project(VALID_INVENTORY, "");
     assert_eq!(project.run(&["fmt", "--upgrade"]).code, 0);
-    insta::assert_snapshot!(project.run(&["rollback"]).err, @"");
+    insta::assert_snapshot!(project.run(&["rollback"]).err, @"
+    error: cannot roll back cluster.toml: it extends shared/base.toml
+    hint: revert the change in git and run `hacluster apply`; `hacluster history` shows the commit of each run
+    ");
     let added = project.run(&["node", "add", "node4", "192.168.15.104", "--role=-etcd"]);
     assert!(added.code == 1 && added.err.contains("add the node manually"), "{}", added.err);
     let read = |name: &str| fs::read_to_string(project.path().join(name)).unwrap();

@@ -66,9 +66,15 @@ fn a_variable_supplies_a_secret_that_cannot_be_changed_in_the_file() {
     assert_eq!(with_value(&["secrets", "get", "shop"]).out, format!("{VALUE}\n"));
     assert!(project.run(&["secrets", "list"]).out.contains("(from the variable SHOP)"));
     assert_eq!(project.run(&["validate"]).code, 0);
-    insta::assert_snapshot!(with_value(&["secrets", "rotate", "shop"]).err, @"");
+    insta::assert_snapshot!(with_value(&["secrets", "rotate", "shop"]).err, @"
+    error: cannot change shop: its value comes from the variable SHOP
+    hint: change the value at its source, or remove the secret from [[secrets.external]]
+    ");
     assert!(with_value(&["secrets", "set", "shop"]).err.contains("cannot change shop"));
-    insta::assert_snapshot!(plan_error(&project, &[]) + &plan_error(&project, &[("SHOP", "")]), @"");
+    insta::assert_snapshot!(plan_error(&project, &[]) + &plan_error(&project, &[("SHOP", "")]), @"
+    cannot read the secret shop: the variable SHOP is not set
+    cannot read the secret shop: the value of the variable SHOP is empty
+    ");
     // A command that can work without secrets survives the failure of a source.
     assert_eq!(project.run(&["output"]).code, 0);
 }
@@ -90,7 +96,11 @@ fn a_failing_command_is_reported_without_its_output() {
     let commands =
         ["['no-such-program']", "['true']", "['sh', '-c', 'echo hunter2; echo locked >&2; exit 3']"];
     let errors = commands.map(|command| plan_error(&project(&format!("command = {command}")), &[]));
-    insta::assert_snapshot!(errors.concat(), @"");
+    insta::assert_snapshot!(errors.concat(), @"
+    cannot read the secret shop: cannot run `no-such-program`: No such file or directory (os error 2)
+    cannot read the secret shop: the value of the command `true` is empty
+    cannot read the secret shop: `sh` failed (exit status: 3): locked
+    ");
     let project = project("command = ['touch', 'ran']");
     assert_eq!(run(&project, &["validate"], &[]).code, 0);
     assert!(!project.path().join("ran").exists());
@@ -130,7 +140,16 @@ fn vault_errors_name_their_cause() {
         plan_error(&project, &[("VAULT_ADDR", &url), ("VAULT_TOKEN", "s.1")]).replace(&url, "URL")
     });
     let without_token = plan_error(&project, &[("VAULT_ADDR", &mock_vault(200, "").0)]);
-    insta::assert_snapshot!(errors.concat() + &plan_error(&project, &[]) + &without_token, @"");
+    insta::assert_snapshot!(errors.concat() + &plan_error(&project, &[]) + &without_token, @"
+    cannot read the secret shop: URL/v1/secret/data/shop returned HTTP 403: permission denied (the token is invalid or expired, or its policy does not cover this path)
+    cannot read the secret shop: URL/v1/secret/data/shop returned HTTP 404 (no such secret; with version 2 of the key/value engine, the path is MOUNT/data/NAME)
+    cannot read the secret shop: URL/v1/secret/data/shop returned HTTP 503: Vault is sealed
+    cannot read the secret shop: secret/data/shop has no field `password`; its fields are: pass
+    cannot read the secret shop: the field `password` of secret/data/shop is not a string
+    cannot read the secret shop: the response of URL/v1/secret/data/shop is not a secret
+    cannot read the secret shop: neither VAULT_ADDR nor BAO_ADDR is set
+    cannot read the secret shop: there is no token in VAULT_TOKEN, BAO_TOKEN or ~/.vault-token
+    ");
 }
 
 #[test]
@@ -150,5 +169,15 @@ fn invalid_declarations_are_refused() {
         let text = format!("{VALID_INVENTORY}[[secrets.external]]\n{table}\n");
         inventory::parse("cluster.toml", text.as_bytes()).unwrap_err().to_string()
     });
-    insta::assert_snapshot!(errors.join("\n"), @"");
+    insta::assert_snapshot!(errors.join("\n"), @r#"
+    cluster.toml:30:8: error[HAC-E244]: the external secret a has no source
+    cluster.toml:30:8: error[HAC-E244]: the external secret a has several sources
+    cluster.toml:31:9: error[HAC-E244]: the external secret a has no `field`
+    cluster.toml:32:9: error[HAC-E244]: the external secret a has a `field`, which applies only to `vault`
+    cluster.toml:31:11: error[HAC-E244]: the external secret a has an empty `command`
+    cluster.toml:31:11: error[HAC-E012]: `secrets.external[0].command` is \'pass show a\'; expected a list in which each item is a string in quotes
+    cluster.toml:30:8: error[HAC-E244]: "secret://a" is not the name of a secret
+    cluster.toml:30:8: error[HAC-E244]: the built-in secret etcd.root cannot be external
+    cluster.toml:33:8: error[HAC-E244]: the external secret a is declared twice
+    "#);
 }

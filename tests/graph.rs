@@ -59,7 +59,25 @@ fn component_graph_renders_in_every_format() {
 fn topology_shows_sites_roles_vips_and_replication() {
     let project = TestProject::new(include_str!("cases/inventory/sites-good.toml"));
     let render = |format: &str| project.run(&["graph", "--topology", "--format", format]).out;
-    insta::assert_snapshot!(render("mermaid"), @"");
+    insta::assert_snapshot!(render("mermaid"), @r#"
+    flowchart TB
+      n0["node1<br>192.168.15.101<br>etcd, postgres, patroni<br>keepalived"]
+      n1["node2<br>192.168.15.102<br>etcd, postgres, patroni<br>keepalived"]
+      subgraph s1["site office"]
+        n2["office1<br>10.20.0.11<br>etcd, postgres, patroni"]
+      end
+      l0(["VIP 192.168.15.200<br>follows the primary"])
+      l0 -.-|"can hold"| n0
+      l0 -.-|"can hold"| n1
+      l1(["PostgreSQL<br>asynchronous replication"])
+      n0 ---|"can be primary"| l1
+      n1 ---|"can be primary"| l1
+      n2 ---|"replica only"| l1
+      l2(["etcd<br>quorum 2 of 3"])
+      n0 ---|"1 vote"| l2
+      n1 ---|"1 vote"| l2
+      n2 ---|"1 vote"| l2
+    "#);
     let dot = render("dot");
     assert!(
         dot.contains("label=\"site office\"") && dot.contains("n2 -- l1 [ label=\"replica only\" ]"),
@@ -79,5 +97,12 @@ fn topology_of_a_full_cluster_has_every_link() {
         let parts = link["members"].as_array().unwrap().iter().map(|member| member["part"].as_str().unwrap());
         format!("{} {}: {}\n", link["title"], link["detail"], parts.collect::<Vec<_>>().join(", "))
     };
-    insta::assert_snapshot!(topology["links"].as_array().unwrap().iter().map(describe).collect::<String>(), @"");
+    insta::assert_snapshot!(topology["links"].as_array().unwrap().iter().map(describe).collect::<String>(), @r#"
+    "VIP 192.168.15.200" "follows the primary": can hold, can hold, can hold, can hold
+    "VIP 192.168.15.100" "ingress": can hold, can hold, can hold
+    "PostgreSQL" "asynchronous replication": can be primary, can be primary, can be primary, can be primary
+    "etcd" "quorum 3 of 5": 1 vote, 1 vote, 1 vote, 2 votes
+    "Kubernetes" "quorum 2 of 3": 1 vote, 1 vote, 1 vote
+    "Backups and WAL" "to truenas": source, source, source, source
+    "#);
 }

@@ -128,9 +128,9 @@ mod tests {
             check_for_failure("n1", user, &Output { status: 1, stdout: stdout.into(), stderr })
         };
         assert!(check_as("root", "").is_ok() && check_as("ops", "a script spoke\n").is_ok());
-        insta::assert_snapshot!(check_as("ops", "").unwrap_err(), @r"
+        insta::assert_snapshot!(check_as("ops", "").unwrap_err(), @r#"
         n1: ops cannot become root: sudo requires a password
-        as root on n1: add `ops ALL=(root) NOPASSWD: ALL` to /etc/sudoers.d/zz-hacluster (check with `visudo -c`); or log in as root (`user` in cluster.toml)
-        ");
+        as root on n1: add `ops ALL=(root) NOPASSWD: ALL` to /etc/sudoers.d/zz-hacluster (check with `visudo -c`); or set sudo = "password" in [ssh]; or log in as root (`user` in cluster.toml)
+        "#);
     }
 }
