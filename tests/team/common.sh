@@ -24,7 +24,7 @@ create_project() {
     printf '%s\n' '[cluster]' 'name = "team"' 'ha = false' '[network]' 'subnet = "192.0.2.0/24"' 'gateway = "192.0.2.1"' \
         '[etcd]' 'enabled = false' '[postgres]' 'enabled = false' \
         '[[node]]' 'name = "node1"' 'address = "192.0.2.11"' 'ssh_host = "127.0.0.1"' \
-        '[ssh]' 'known_hosts = "known_hosts"' "$@" >cluster.toml
+        '[ssh]' 'known_hosts = "known_hosts"' 'connect_timeout = "60s"' "$@" >cluster.toml
 }
 
 trust_node() {

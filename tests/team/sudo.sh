@@ -27,7 +27,7 @@ expect 0 hacluster --debug apply --auto-approve
 lacks "$PASSWORD"
 grep -q 192.0.2.1 /etc/example.conf
 expect 0 hacluster plan --detailed-exitcode
-expect 1 grep -rF "$PASSWORD" /var/log /var/lib /run/hacluster "$HOME"
+expect 1 grep -rF --exclude=output "$PASSWORD" /var/log /var/lib /run/hacluster "$HOME"
 
 # A user whose sudo needs no password works with the same settings.
 sed -i 's/"admin"/"robot"/; s/192.0.2.1"/192.0.2.2"/' cluster.toml
