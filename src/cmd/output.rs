@@ -1,7 +1,5 @@
 //! `output`: prints the values that the playbooks declare, such as endpoints and connection URLs.
 
-use std::sync::Arc;
-
 use crate::cli::{Globals, OutputArgs};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Output;
@@ -64,11 +62,11 @@ fn renderer_with_secrets(
     args: &OutputArgs,
 ) -> Result<OutputRenderer, Failure> {
     let access = if needs_every_value(args) { SecretsAccess::Required } else { SecretsAccess::IfReadable };
-    let (secrets, unreadable) = load_secrets(&workspace.store, access)?;
-    if let Some(reason) = unreadable {
+    let loaded = load_secrets(&workspace.store, (&workspace.inventory, &workspace.file), access)?;
+    if let Some(reason) = loaded.unavailable {
         ui.note(&format!("warning: some outputs are unavailable: {reason}"));
     }
-    Ok(OutputRenderer::new(workspace, secrets.map(Arc::new)))
+    Ok(OutputRenderer::new(workspace, loaded.secrets))
 }
 
 fn render_rows<'a>(

@@ -13,7 +13,7 @@ use super::value::text::Name;
 pub const DOMAIN_KINDS: [&str; 3] = ["site", "power_feed", "hypervisor"];
 
 /// The names of a node's failure domains, by kind.
-pub type DomainNames = BTreeMap<&'static str, String>;
+pub(super) type DomainNames = BTreeMap<&'static str, String>;
 
 /// One failure domain and its nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -58,7 +58,7 @@ pub(super) fn group_by_domain(hosts: &[(&str, &DomainNames)]) -> Vec<FailureDoma
             match domains.iter_mut().find(|domain| domain.kind == kind && domain.name == *name) {
                 Some(domain) => domain.hosts.push(host.to_owned()),
                 None => {
-                    domains.push(FailureDomain { kind, name: name.clone(), hosts: vec![host.to_owned()] })
+                    domains.push(FailureDomain { kind, name: name.clone(), hosts: vec![host.to_owned()] });
                 }
             }
         }

@@ -13,6 +13,9 @@ const TEMPLATE: &str = include_str!("markup/topology.svg");
 /// The number of roles per line in a DOT or Mermaid label.
 const ROLES_PER_LINE: usize = 3;
 
+/// A site, or `None` for the nodes without one, with its nodes and their indexes.
+type SiteNodes<'a> = (Option<&'a str>, Vec<(usize, &'a TopologyNode)>);
+
 /// All text in a topology consists of validated names and addresses, so DOT and Mermaid need no escaping.
 #[derive(Debug, Serialize)]
 pub struct Topology {
@@ -55,8 +58,7 @@ impl TopologyNode {
 }
 
 impl Topology {
-    /// Returns each site, or `None` for the nodes without one, with its nodes and their indexes.
-    fn sites(&self) -> Vec<(Option<&str>, Vec<(usize, &TopologyNode)>)> {
+    fn sites(&self) -> Vec<SiteNodes<'_>> {
         let nodes: Vec<_> = self.nodes.iter().enumerate().collect();
         let sites = nodes.chunk_by(|(_, one), (_, other)| one.site == other.site);
         sites.map(|nodes| (nodes[0].1.site.as_deref(), nodes.to_vec())).collect()
@@ -128,9 +130,7 @@ impl Topology {
 
     /// Renders a standalone SVG file with one column per node and one row per link.
     pub fn svg(&self) -> Result<String, Error> {
-        let site = |(name, nodes): (Option<&str>, Vec<(usize, &TopologyNode)>)| {
-            Some((name?.to_owned(), nodes[0].0, nodes.len()))
-        };
+        let site = |(name, nodes): SiteNodes<'_>| Some((name?.to_owned(), nodes[0].0, nodes.len()));
         let name_lengths = self.nodes.iter().flat_map(|node| {
             node.roles
                 .iter()

@@ -11,7 +11,7 @@ use super::{Secrets, program, vault};
 use crate::secret::Secret;
 
 /// The time limit of a program, which includes the time that the user needs to unlock a password manager.
-const PROGRAM_TIMEOUT: Duration = Duration::from_secs(120);
+const PROGRAM_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The values of external secrets, by name.
 pub type ExternalValues = BTreeMap<String, Secret>;

@@ -53,6 +53,11 @@ struct SshSessionInner {
     elevation: OnceCell<Elevation>,
 }
 
+/// Returns whether a command failed because of the missing privilege `lack`.
+fn lacks(result: &Result<Output, TransportError>, lack: MissingPrivilege) -> bool {
+    matches!(result, Err(TransportError::NoRoot(error)) if error.lack == lack)
+}
+
 impl std::fmt::Debug for SshSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Session").field("node", &self.inner.target.name).finish_non_exhaustive()
@@ -121,7 +126,6 @@ impl SshSession {
         if password.is_rejected_by(node) {
             return Err(sudo::no_root_error(node, user, MissingPrivilege::WrongPassword));
         }
-        let lacks = |result: &Result<Output, TransportError>, lack| matches!(result, Err(TransportError::NoRoot(error)) if error.lack == lack);
         let (test, limit) = (bootstrap::PASSWORDLESS_TEST.to_owned(), *connect_timeout + PAM_DELAY);
         let without_password = self.exec(test, Vec::new(), StdinMode::Empty, limit, None).await;
         if !lacks(&without_password, MissingPrivilege::PasswordRequired) {

@@ -48,17 +48,17 @@ pub(crate) fn template_context(inventory: &Inventory, secrets: Option<&Secrets>)
 
 /// The secrets that a command starts with.
 #[derive(Debug, Default)]
-pub(super) struct SecretsAtStart {
+pub(crate) struct SecretsAtStart {
     /// The stored and the external secrets, or `None` if the file does not exist or was skipped.
-    pub(super) secrets: Option<Arc<Secrets>>,
+    pub(crate) secrets: Option<Arc<Secrets>>,
     /// The external secrets, which are needed again if the command creates or changes the file.
-    pub(super) external: ExternalValues,
+    pub(crate) external: ExternalValues,
     /// The reason why `IfReadable` skipped the secrets.
-    pub(super) unavailable: Option<String>,
+    pub(crate) unavailable: Option<String>,
 }
 
 /// Reads the secrets of the inventory `file` as `access` requires.
-pub(super) fn load_secrets(
+pub(crate) fn load_secrets(
     store: &SecretsStore,
     (inventory, file): (&Inventory, &Path),
     access: SecretsAccess,

@@ -53,7 +53,7 @@ fn fault_tolerance(workspace: &Workspace) -> FaultsReport {
 }
 
 /// Resolves the values of `--without`, each a node or a failure domain such as `site=fsn`, to nodes.
-fn lost_hosts<'a>(
+fn resolve_lost_nodes<'a>(
     workspace: &'a Workspace,
     faults: &'a FaultsReport,
     names: &[String],
@@ -64,16 +64,16 @@ fn lost_hosts<'a>(
     let known: Vec<(String, Vec<&str>)> = nodes.chain(domains).collect();
     let mut lost = Vec::new();
     for name in names {
-        let Some((_, hosts)) = known.iter().find(|(known, _)| known == name) else {
+        let Some((_, members)) = known.iter().find(|(known, _)| known == name) else {
             let is_domain = name.contains('=');
             let noun = if is_domain { "failure domain" } else { "node" };
             let similar = known.iter().map(|(name, _)| name.as_str());
             let similar: Vec<&str> = similar.filter(|name| name.contains('=') == is_domain).collect();
-            let list = if similar.is_empty() { "none".to_owned() } else { similar.join(", ") };
+            let choices = if similar.is_empty() { "none".to_owned() } else { similar.join(", ") };
             let failure = Failure::new(Reason::Usage, format!("the inventory has no {noun} \"{name}\""));
-            return Err(failure.hint(format!("known {noun}s: {list}")));
+            return Err(failure.hint(format!("known {noun}s: {choices}")));
         };
-        for host in hosts {
+        for host in members {
             if !lost.contains(host) {
                 lost.push(*host);
             }
@@ -89,12 +89,12 @@ fn explain_host_loss(
     faults: &FaultsReport,
     names: &[String],
 ) -> Result<Exit, Failure> {
-    let hosts = lost_hosts(workspace, faults, names)?;
-    let lost = HostLossReport { faults, outcomes: outcomes_without(&workspace.inventory, &hosts), hosts };
-    for line in lost.json() {
+    let hosts = resolve_lost_nodes(workspace, faults, names)?;
+    let report = HostLossReport { faults, outcomes: outcomes_without(&workspace.inventory, &hosts), hosts };
+    for line in report.json() {
         ui.json(&line)?;
     }
-    ui.print(&lost.text())?;
+    ui.print(&report.text())?;
     Ok(Exit::Clean)
 }
 
