@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::inventory::{Host, Inventory};
-use crate::registry::sections::{LOSSES, outcomes_without};
-use crate::report::faults::{FaultsReport, ServicePlacement};
+use crate::registry::sections::{fault_tolerance, outcomes_without};
+use crate::report::faults::ServicePlacement;
 use crate::report::host_loss::HostLossReport;
 
 /// The number of nodes above which second failures are not analysed, because there are too many pairs.
@@ -13,11 +13,7 @@ const MAX_NODES_FOR_PAIRS: usize = 12;
 /// Returns, by node name, the effect of losing that node and of losing one more.
 pub(crate) fn by_node(inventory: &Inventory) -> BTreeMap<String, String> {
     let hosts = inventory.hosts();
-    let faults = FaultsReport {
-        cluster: inventory.cluster.name.to_string(),
-        components: LOSSES.iter().filter_map(|losses| losses(inventory)).collect(),
-        services: placements(inventory, &hosts),
-    };
+    let faults = fault_tolerance(inventory, placements(inventory, &hosts));
     let effects = |lost: Vec<&str>| -> Vec<String> {
         let report =
             HostLossReport { faults: &faults, outcomes: outcomes_without(inventory, &lost), hosts: lost };
