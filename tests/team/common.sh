@@ -28,5 +28,5 @@ create_project() {
 }
 
 trust_node() {
-    expect 0 hacluster hosts trust "${1:-node1}" --fingerprint "$(ssh-keygen -lf /run/host_key.pub | cut -d' ' -f2)"
+    expect 0 hacluster hosts trust node1 --fingerprint "$(ssh-keygen -lf /run/host_key.pub | cut -d' ' -f2)"
 }
