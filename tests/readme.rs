@@ -221,12 +221,12 @@ fn port_row(row: &PortRule, inventory: &Inventory) -> String {
         AllowedClients::Clients => "`postgres.allow`, `[[postgres.hba]]`".to_owned(),
         AllowedClients::Lan => "the LAN".to_owned(),
         AllowedClients::Pods => "pods".to_owned(),
+        AllowedClients::Anyone => "anyone".to_owned(),
     };
-    let number = inventory.number(row).unwrap();
-    let port = if row.protocol == "vrrp" {
-        format!("VRRP ({number})")
-    } else {
-        format!("{number}/{}", row.protocol)
+    let port = match (row.protocol, inventory.number(row)) {
+        ("vrrp", _) => "VRRP (112)".to_owned(),
+        (protocol, Some(number)) => format!("{number}/{protocol}"),
+        (_, None) => "`app.node_port`".to_owned(),
     };
     let key = row.key().map(|key| format!(" `{key}`")).unwrap_or_default();
     let from: Vec<String> = row.from.iter().map(who).collect();

@@ -13,6 +13,11 @@ pub struct ExecArgs {
     /// Run only on these nodes: a name, a pattern, or @ROLE.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     pub on: Vec<String>,
+    /// Run the command in this application's container.
+    ///
+    /// Without --on, the command runs once, on the first reachable node of the application.
+    #[arg(long, value_name = "NAME")]
+    pub app: Option<String>,
     /// Time out after this long on each node, such as 30s or 5m.
     ///
     /// A number without a unit means seconds.

@@ -7,31 +7,36 @@ use serde_json::json;
 
 use super::block_on;
 use crate::cli::{ExecArgs, Globals};
+use crate::component::app::config::DockerApp;
 use crate::connection::connect;
-use crate::error::{Exit, Failure};
+use crate::error::{Exit, Failure, Reason};
+use crate::inventory::Host;
 use crate::plan::{Selection, Selector};
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::shell::words;
 use crate::transport::Output;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::tolerant_load;
+use crate::workspace::{Workspace, tolerant_load};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
     let selection =
         Selection::new(Selector { on: args.on.clone(), ..Selector::default() }, &workspace.hosts)?;
-    let names = workspace.hosts.iter().map(|host| host.name.as_str());
-    let names: Vec<&str> = names.filter(|name| selection.includes_host(name)).collect();
-    let script = match &args.command[..] {
-        [text] => text.clone(),
-        several => words(several.iter().map(String::as_str)),
-    };
+    let (mut names, script) = hosts_and_script(&workspace, args)?;
+    names.retain(|name| selection.includes_host(name));
+    if names.is_empty() && args.app.is_some() {
+        return Err(Failure::new(Reason::Usage, "none of the selected nodes runs the application"));
+    }
     let timeout = Duration::from_secs(args.timeout.into());
     let reporter = Reporter::for_read_only(ui);
     let results = block_on(async {
         let reached = connect::connect_hosts(&workspace, &names, &reporter).await?;
         reporter.finish();
+        let first_reachable = names.iter().copied().find(|name| reached.ok.contains_key(*name));
+        if let Some(name) = first_reachable.filter(|_| args.app.is_some() && args.on.is_empty()) {
+            names = vec![name];
+        }
         let run = async |name: &&str| match (reached.ok.get(*name), reached.failed.get(*name)) {
             (Some(link), _) => link.run(&script, timeout, None).await.map_err(|error| error.to_string()),
             (None, failed) => Err(failed.map(|error| error.why.clone()).unwrap_or_default()),
@@ -43,6 +48,40 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
         exit = exit.max(print_result(ui, name, &output, names.len() == 1)?);
     }
     Ok(exit)
+}
+
+/// Returns the hosts that can run the command, and the script for them.
+fn hosts_and_script<'w>(
+    workspace: &'w Workspace,
+    args: &ExecArgs,
+) -> Result<(Vec<&'w str>, String), Failure> {
+    let hosts = |can_run: &dyn Fn(&Host) -> bool| {
+        workspace.hosts.iter().filter(|host| can_run(host)).map(|host| host.name.as_str()).collect()
+    };
+    let command = match (&args.command[..], &args.app) {
+        ([text], None) => text.clone(),
+        ([text], Some(_)) => words(["sh", "-c", text]),
+        (several, _) => words(several.iter().map(String::as_str)),
+    };
+    let Some(name) = &args.app else { return Ok((hosts(&|_| true), command)) };
+    let known: Vec<&str> =
+        workspace.inventory.enabled_tables("app").iter().map(|app| app.text("name")).collect();
+    if !known.contains(&name.as_str()) {
+        let failure = Failure::new(Reason::Usage, format!("the inventory has no application {name:?}"));
+        return Err(if known.is_empty() {
+            failure
+        } else {
+            failure.hint(format!("choose from {}", known.join(", ")))
+        });
+    }
+    Ok(match DockerApp::all(&workspace.inventory).iter().find(|app| app.name() == name) {
+        Some(app) => {
+            (hosts(&|host| app.runs_on(host)), format!("/usr/local/sbin/hacluster-app exec {name} {command}"))
+        }
+        None => {
+            (hosts(&|host| host.has("k3s")), format!("kubectl -n {name} exec deployment/{name} -- {command}"))
+        }
+    })
 }
 
 /// Prints one host's result and returns its exit status. With several hosts, each line is prefixed

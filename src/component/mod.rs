@@ -11,8 +11,10 @@
 //! modules it may import. The architecture test enforces this.
 
 pub(crate) mod alertmanager;
+pub(crate) mod app;
 pub mod cloudflare;
 pub(crate) mod docker;
+pub(crate) mod edge;
 pub mod etcd;
 pub(crate) mod haproxy;
 pub(crate) mod host_agent;

@@ -15,7 +15,7 @@ use crate::alias::Aliases;
 use crate::builtin::{self, SourceFiles};
 use crate::problem::Problem;
 use crate::registry::port_map::PORT_MAP;
-use crate::registry::tables::{BuiltIn, TABLES};
+use crate::registry::tables::{BuiltIn, TABLES, distinctive_setting};
 
 #[derive(Debug)]
 pub struct Catalog {
@@ -96,7 +96,8 @@ impl Catalog {
 /// Adds to a copy of a built-in component the settings that were introduced after the copy was
 /// made, because the built-in templates read them.
 fn with_built_in_settings(mut component: Declaration) -> Declaration {
-    if component.source.is_built_in {
+    let lacks = |name: &str| !component.settings.iter().any(|setting| setting.key.name == name);
+    if component.source.is_built_in || distinctive_setting(component.name).is_some_and(lacks) {
         return component;
     }
     let original = Catalog::built_in().components().find(|original| original.name == component.name);

@@ -223,6 +223,8 @@ table! {
         database: Option<Ipv4Addr>;
         /// VIP of the HTTPS ingress, announced by MetalLB
         ingress: Option<Ipv4Addr>;
+        /// VIP of the HTTPS edge; fails over between the edge nodes
+        edge: Option<Ipv4Addr>;
         /// VIP of the Kubernetes API; fails over between the K3s servers
         kubernetes: Option<Ipv4Addr>;
         /// VRRP router ID of the database VIP; defaults to the VIP's last octet

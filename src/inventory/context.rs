@@ -1,5 +1,7 @@
 //! The variables that templates and playbook expressions can read.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -15,7 +17,7 @@ use crate::registry::config::Contents;
 use crate::registry::config::PostgresInstance;
 use crate::registry::config::image_digests;
 use crate::registry::config::reserved_memory;
-use crate::registry::config::{NodeSizing, Server};
+use crate::registry::config::{DockerApp, NodeSizing, Route, Server};
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
 pub(super) fn context(tables: &Tables) -> Value {
@@ -28,7 +30,7 @@ pub(super) fn context(tables: &Tables) -> Value {
     let reservations = reservations(tables);
     context.insert(
         "hosts".to_owned(),
-        hosts.iter().map(|host| host_variables(tables, host, &reservations)).collect(),
+        hosts.iter().map(|host| host_variables(tables, host, &hosts, &reservations)).collect(),
     );
     Value::Object(context)
 }
@@ -70,7 +72,17 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "vote_margin": votes.margin(),
     });
     add_database_objects(tables, &mut computed);
+    add_applications(tables, hosts, &mut computed);
     computed
+}
+
+/// Adds the applications that run outside Kubernetes, and the routes of the edge.
+fn add_applications(tables: &Tables, hosts: &[Host], computed: &mut Value) {
+    let routes = if tables.has_built_in("edge") { Route::all(tables, hosts) } else { Vec::new() };
+    computed["container_network"] = json!(tables.container_network());
+    computed["docker_apps"] = DockerApp::all(tables).iter().map(|app| app.variables(hosts)).collect();
+    computed["edge_names"] = json!(routes.iter().flat_map(|route| &route.names).collect::<BTreeSet<_>>());
+    computed["edge_routes"] = to_json(&routes);
 }
 
 /// Adds the lists of users, databases and other objects of each PostgreSQL instance.
@@ -103,9 +115,11 @@ fn ingress_nodes<'h>(tables: &Tables, hosts: &'h [Host]) -> Vec<&'h str> {
     hosts.iter().filter(|host| host.has("k3s")).filter(is_on_lan).map(|host| host.name.as_str()).collect()
 }
 
-fn host_variables(tables: &Tables, host: &Host, reservations: &[(&str, u64)]) -> Value {
+fn host_variables(tables: &Tables, host: &Host, hosts: &[Host], reservations: &[(&str, u64)]) -> Value {
     let mut value = to_json(host);
     value["ports"] = to_json(&ports(tables, host));
+    let apps = DockerApp::all(tables).into_iter().filter(|app| app.runs_on(host));
+    value["apps"] = apps.map(|app| app.variables(hosts)).collect();
     value["reserved_memory"] = json!(reserved_memory(tables, host));
     value["sizing"] = to_json(&NodeSizing::of(tables, host, reservations));
     value

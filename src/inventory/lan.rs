@@ -67,7 +67,7 @@ impl BuiltIn {
     /// Returns true if both addresses are in the same LAN, so that a VIP can move between them.
     ///
     /// Also returns true if either is outside every LAN, because another check reports that error.
-    pub(super) fn share_a_lan(&self, one: Ipv4Addr, other: Ipv4Addr) -> bool {
+    pub(crate) fn share_a_lan(&self, one: Ipv4Addr, other: Ipv4Addr) -> bool {
         match (self.lan_of(one), self.lan_of(other)) {
             (Some(one), Some(other)) => one == other,
             _ => true,

@@ -16,6 +16,8 @@ pub enum AllowedClients {
     Lan,
     /// The Kubernetes pods, whose network is `k3s.pod_cidr`.
     Pods,
+    /// Every address, including the Internet.
+    Anyone,
 }
 
 /// The source of the port number in a [`PortRule`].
@@ -32,6 +34,8 @@ pub(crate) enum Number {
     Member(&'static str, fn(&BuiltIn) -> u16),
     /// The port is set by this key in the table that a playbook declares.
     Setting(&'static str),
+    /// Each application on the node has its own port.
+    Application,
 }
 
 /// One listening port in the port map.
@@ -81,7 +85,7 @@ impl PortRule {
     /// Returns the inventory key that sets the port.
     pub fn key(&self) -> Option<&'static str> {
         match self.number {
-            Number::Fixed(_) => None,
+            Number::Fixed(_) | Number::Application => None,
             Number::Ssh => Some("ssh.port"),
             Number::Key(key, _) | Number::Member(key, _) | Number::Setting(key) => Some(key),
         }

@@ -2,6 +2,7 @@
 //! to them.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
@@ -10,6 +11,7 @@ use super::host::Host;
 use super::port_map::{AllowedClients, Number, PortRule, member_port};
 use super::tables::Tables;
 use super::value::address::Cidr;
+use crate::registry::config::DockerApp;
 
 /// A port on which a service of a node listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -49,6 +51,14 @@ fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
     };
     match row.number {
         Number::Ssh => vec![port(host.ssh_port, row.service.to_owned())],
+        Number::Application => {
+            let of_app = |app: &DockerApp<'_>| Port {
+                path: app.table.path_of("node_port"),
+                settable: true,
+                ..port(app.node_port(), format!("the application {}", app.name()))
+            };
+            DockerApp::all(tables).iter().filter(|app| app.runs_on(host)).map(of_app).collect()
+        }
         Number::Member(_, of) => {
             let members = (0u16..).zip(&host.etcd_members);
             let service = |name: &str| match host.etcd_members.len() {
@@ -136,6 +146,7 @@ impl AllowedClients {
             }
             Self::Lan => tables.local_networks(),
             Self::Pods => vec![tables.k3s.pod_cidr],
+            Self::Anyone => vec![Cidr::new(Ipv4Addr::UNSPECIFIED, 0)],
         }
     }
 }

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::file::Inventory;
 use crate::registry::config::Certificate;
+use crate::registry::config::DockerApp;
 use crate::registry::config::PostgresUser;
 use crate::registry::config::default_password_name;
 
@@ -67,8 +68,11 @@ impl Inventory {
     /// run on no node are skipped.
     pub fn secrets_of_components(&self) -> Vec<(&'static str, String)> {
         let hosts = self.hosts();
-        let runs =
-            self.enabled_components().filter(|component| hosts.iter().any(|host| host.has(component.name)));
+        // An application on Docker nodes gives them no role of its own.
+        let has_nodes = |name: &str| {
+            hosts.iter().any(|host| host.has(name)) || (name == "app" && !DockerApp::all(self).is_empty())
+        };
+        let runs = self.enabled_components().filter(|component| has_nodes(component.name));
         let secrets = runs.flat_map(|component| {
             component.secrets(self.of(component)).map(move |secret| (component.name, secret.to_owned()))
         });

@@ -16,7 +16,7 @@ use super::reader::Reader;
 use super::table::Table as _;
 use super::value::address::Cidr;
 use crate::registry::defaults::{admit_containers, container_network, resolve};
-use crate::registry::tables::BuiltIn;
+use crate::registry::tables::{BuiltIn, distinctive_setting};
 
 /// All tables of an inventory. Dereferences to the built-in tables, as in `tables.postgres.port`.
 #[derive(Debug, Clone, Serialize)]
@@ -28,6 +28,32 @@ pub struct Tables {
     declared: BTreeMap<&'static str, Json>,
     #[serde(skip)]
     pub(super) catalog: &'static Catalog,
+}
+
+/// One table of a component that a playbook declares.
+#[derive(Debug, Clone)]
+pub(crate) struct DeclaredTable<'t> {
+    /// The path of the table, such as `app[1]`.
+    path: String,
+    pub(crate) values: &'t Json,
+}
+
+impl<'t> DeclaredTable<'t> {
+    pub(crate) fn path_of(&self, key: &str) -> String {
+        format!("{}.{key}", self.path)
+    }
+
+    pub(crate) fn text(&self, key: &str) -> &'t str {
+        self.values[key].as_str().unwrap_or_default()
+    }
+
+    pub(crate) fn texts(&self, key: &str) -> Vec<&'t str> {
+        self.values[key].as_array().into_iter().flatten().filter_map(Json::as_str).collect()
+    }
+
+    pub(crate) fn port(&self, key: &str) -> Option<u16> {
+        u16::try_from(self.values[key].as_u64()?).ok()
+    }
 }
 
 impl Deref for Tables {
@@ -84,6 +110,22 @@ impl Tables {
         self.catalog.components().filter(|component| component.is_enabled_by(self.of(component)))
     }
 
+    /// Returns the enabled tables of the component `name`.
+    pub(crate) fn enabled_tables(&self, name: &str) -> Vec<DeclaredTable<'_>> {
+        let component = self.catalog.components().filter(|component| component.name == name);
+        let tables = component.flat_map(|component| component.tables(self.of(component)));
+        let enabled = tables.filter(|(_, values)| values["enabled"] == true);
+        enabled.map(|(path, values)| DeclaredTable { path, values }).collect()
+    }
+
+    /// Returns true if the component `name` is enabled, and is not a user's unrelated playbook of that name.
+    pub(crate) fn has_built_in(&self, name: &str) -> bool {
+        let is_built_in = |table: &DeclaredTable<'_>| {
+            distinctive_setting(name).is_none_or(|key| table.values.get(key).is_some())
+        };
+        self.enabled_tables(name).iter().any(is_built_in)
+    }
+
     /// Returns true if the playbook `name` declares its own table.
     pub fn declares(&self, name: &str) -> bool {
         self.catalog.components().any(|component| component.name == name)
@@ -112,6 +154,7 @@ impl Tables {
         match row.number {
             Number::Fixed(number) => Some(number),
             Number::Ssh => Some(self.ssh.port),
+            Number::Application => None,
             Number::Key(_, of) => of(self),
             Number::Member(_, of) => Some(of(self)),
             Number::Setting(path) => u16::try_from(self.setting(path)?.as_u64()?).ok(),

@@ -1,6 +1,8 @@
 //! The list of inventory rules. `inventory::check` describes the conventions that they follow.
 
+use crate::component::app::checks as app;
 use crate::component::docker::checks as docker;
+use crate::component::edge::checks as edge;
 use crate::component::etcd::checks as etcd;
 use crate::component::haproxy::checks as haproxy;
 use crate::component::ingress::checks as ingress;
@@ -89,6 +91,11 @@ const RULES: &[Rule] = &[
     firewall::ineffective_restrictions,
     tls::competing_parameters,
     docker::overlapping_subnet,
+    app::missing_runtime,
+    app::keys_of_other_runtime,
+    app::placement,
+    edge::routes,
+    edge::vip,
     patroni::timing::patroni_minima,
     patroni::timing::patroni_ttl,
     etcd::timing,

@@ -1,6 +1,8 @@
 //! The product settings that the engine needs for template variables, secret references, drafts and
 //! package sources.
 
+pub(crate) use crate::component::app::config::DockerApp;
+pub(crate) use crate::component::edge::config::Route;
 pub(crate) use crate::component::ingress::config::Certificate;
 pub(crate) use crate::component::k3s::config::pinned_images::image_digests;
 pub(crate) use crate::component::k3s::config::reserved_memory::reserved_memory;

@@ -4,7 +4,7 @@
 //! port scan.
 
 use crate::inventory::port_map::AllowedClients::{Clients, Lan, Operators, Pods, Role};
-use crate::inventory::port_map::Number::{Fixed, Key, Member, Setting, Ssh};
+use crate::inventory::port_map::Number::{Application, Fixed, Key, Member, Setting, Ssh};
 use crate::inventory::port_map::{AllowedClients, PortRule, row};
 
 const ETCD: AllowedClients = Role("etcd");
@@ -45,6 +45,12 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
     row("vrrp", "keepalived", "keepalived", "vrrp")
         .at(Fixed(112))
         .open(&[Role("keepalived")], "election of the node that holds a VIP"),
+    row("edge-vrrp", "the edge's keepalived", "edge", "vrrp")
+        .at(Key("vip.edge", |t| t.vip.edge.map(|_| 112)))
+        .open(&[Role("edge")], "election of the node that holds the edge VIP"),
+    row("docker-apps", "applications", "docker", "tcp")
+        .at(Application)
+        .open(&[Role("edge"), Role("docker")], "the edge forwards requests; nodes agree on who runs a job"),
     row("kubernetes", "the Kubernetes API", "k3s", "tcp")
         .at(Key("k3s.port", |t| Some(t.k3s.port)))
         .open(&[K3S_NODE, Operators, Pods], "API access for nodes, operators and pods"),

@@ -1,7 +1,7 @@
 //! Lists the components that contribute to `status` and to `explain faults`.
 
 use crate::component::{
-    alertmanager, etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, redis, sentinel,
+    alertmanager, app, edge, etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, redis, sentinel,
 };
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
@@ -9,13 +9,15 @@ use crate::report::faults::{FaultsReport, LossOutcome, QuorumLosses, ServicePlac
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 10] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 12] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
     k3s::status::section,
     keepalived::status::section,
     ingress::status::section,
+    edge::status::section,
+    app::status::section,
     redis::status::section,
     sentinel::status::section,
     pgbackrest::status::section,
@@ -27,6 +29,8 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     alertmanager::status::add_needs(inventory, host, needs);
     k3s::status::add_needs(inventory, host, needs);
     ingress::status::add_needs(inventory, host, needs);
+    edge::status::add_needs(inventory, host, needs);
+    app::status::add_needs(inventory, host, needs);
     patroni::promotion_hook::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);
     postgres::status::add_needs(inventory, host, needs);

@@ -116,3 +116,18 @@ pub(crate) const BUILT_IN_COMPONENTS: &[BuiltInComponent] = &[
     ("ingress", "ingress", |t| t.ingress.enabled.on()),
     ("cloudflare", "cloudflare", |t| t.cloudflare.enabled.on()),
 ];
+
+/// Returns the setting that distinguishes the built-in component `name`, or a copy of it, from a user's
+/// unrelated playbook. Users may have chosen these names before the components existed.
+pub(crate) fn distinctive_setting(name: &str) -> Option<&'static str> {
+    match name {
+        "app" => Some("image"),
+        "compose" => Some("standby"),
+        "docker" => Some("registry_ca"),
+        "edge" => Some("acme_server"),
+        "job" => Some("app"),
+        "kamal" => Some("authorized_keys"),
+        "route" => Some("upstreams"),
+        _ => None,
+    }
+}

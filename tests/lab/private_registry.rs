@@ -8,7 +8,7 @@ use crate::test_certificate::TestCertificate;
 
 pub const HOST: &str = "192.168.15.50:5000";
 /// A password with characters that YAML requires to be quoted.
-const PASSWORD: &str = r#"pull: "only" #4711\"#;
+pub const PASSWORD: &str = r#"pull: "only" #4711\"#;
 
 /// Starts the registry and makes the nodes trust its CA. containerd reads the trust store only
 /// once, so this must precede the start of K3s.
@@ -17,7 +17,9 @@ pub fn start(stage: &Stage) -> Result {
     let tls = TestCertificate::new(&stage.workdir.path(""), "registry", &format!("IP:{}", address("nas")))?;
     let (pem, ca) = (read(&tls.certificate)? + &read(&tls.key)?, read(&tls.ca_file)?);
     stage.lab.sh("nas", &format!("cat >/etc/lab-registry.pem <<'END'\n{pem}END"))?;
-    stage.lab.sh("nas", &format!("PASSWORD='{PASSWORD}'\n{}", include_str!("private_registry.sh")))?;
+    stage.lab.sh("nas", &format!("cat >/etc/lab-registry-ca.crt <<'END'\n{ca}END"))?;
+    let install = format!("PASSWORD='{PASSWORD}'\n{}", include_str!("private_registry.sh"));
+    stage.lab.try_sh("nas", seconds(300), &install)?.ok()?;
     let trust = format!(
         "cat >/usr/local/share/ca-certificates/registry.crt <<'END'\n{ca}END\nupdate-ca-certificates"
     );

@@ -19,6 +19,8 @@ packages = { versions = { chrony = "4.6" } }
 pgbouncer = { enabled = true }
 haproxy = { enabled = true }
 docker = { enabled = true }
+edge = { enabled = true }
+route = { enabled = true, names = ["wiki.example.org"], hosts = ["node3"] }
 k3s = { enabled = true, registry = [{ host = "ghcr.io", username = "you", password = "secret://registry" }] }
 metallb = { enabled = true }
 ingress = { enabled = true }

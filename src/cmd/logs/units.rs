@@ -18,10 +18,13 @@ pub(super) fn units_by_host<'a>(
     workspace: &'a Workspace,
     components: &[String],
 ) -> Result<BTreeMap<&'a str, BTreeSet<String>>, Failure> {
-    let units = workspace.resources.iter().filter_map(|resource| {
-        Some((canonical_name(&resource.playbook), resource.host()?, logging_unit(resource)?))
-    });
-    let known: BTreeSet<&str> = units.clone().map(|(component, ..)| component).chain([SYSTEM]).collect();
+    let logged = |resource: &'a Resource| Some((resource, resource.host()?, logging_unit(resource)?));
+    let mut units = Vec::new();
+    for (resource, host, unit) in workspace.resources.iter().filter_map(logged) {
+        units.extend(application_of(resource, &unit).map(|name| (name, host, unit.clone())));
+        units.push((canonical_name(&resource.playbook).to_owned(), host, unit));
+    }
+    let known: BTreeSet<&str> = units.iter().map(|(component, ..)| &**component).chain([SYSTEM]).collect();
     let wanted: Vec<&str> = components.iter().map(|name| canonical_name(name)).collect();
     if let Some(unknown) = wanted.iter().find(|name| !known.contains(**name)) {
         let failure =
@@ -34,16 +37,27 @@ pub(super) fn units_by_host<'a>(
     }
     let mut by_host = BTreeMap::<_, BTreeSet<_>>::new();
     for (component, host, unit) in units {
-        if wanted.contains(&component) || (wanted.is_empty() && component != SSHD) {
+        if wanted.contains(&&*component) || (wanted.is_empty() && component != SSHD) {
             by_host.entry(host).or_default().insert(unit);
         }
     }
     Ok(by_host)
 }
 
-/// Treats Patroni and PostgreSQL as one component, because they run in the same unit.
+/// Merges playbooks that operators know as one component. Patroni and PostgreSQL run in the same unit.
 fn canonical_name(component: &str) -> &str {
-    if component == "patroni" { "postgres" } else { component }
+    match component {
+        "patroni" => "postgres",
+        "app-docker" => "app",
+        "edge-certificate" => "edge",
+        _ => component,
+    }
+}
+
+/// Returns `app-NAME` for the units of an application's containers, proxy and jobs.
+fn application_of(resource: &Resource, unit: &str) -> Option<String> {
+    let is_application = ["app-docker", "job"].contains(&&*resource.playbook) && unit.starts_with("app-");
+    unit.split(['.', '@']).next().filter(|_| is_application).map(str::to_owned)
 }
 
 /// Returns the unit under which a resource logs. For a timer, that is the service of the same name. The file

@@ -15,12 +15,24 @@ use crate::workspace::Workspace;
 
 /// Returns each unit that must be running, with its component and node.
 fn units(workspace: &Workspace) -> impl Iterator<Item = (&str, &str, &Unit)> {
-    unit_resources(workspace).map(|(resource, host, unit)| (resource.playbook.as_str(), host, unit))
+    unit_resources(workspace).map(|(resource, host, unit)| (component_of(resource, unit), host, unit))
+}
+
+/// Returns the component that a unit belongs to. Each application on Docker nodes is a component of its own,
+/// which is named like its unit.
+fn component_of<'r>(resource: &'r Resource, unit: &'r Unit) -> &'r str {
+    if is_application(resource) { unit.name.trim_end_matches(".service") } else { &resource.playbook }
+}
+
+fn is_application(resource: &Resource) -> bool {
+    resource.playbook == "app-docker" && resource.step == "service"
 }
 
 fn unit_resources(workspace: &Workspace) -> impl Iterator<Item = (&Resource, &str, &Unit)> {
-    let declared =
-        workspace.resources.iter().filter(|resource| workspace.inventory.declares(&resource.playbook));
+    let declared = workspace
+        .resources
+        .iter()
+        .filter(|resource| workspace.inventory.declares(&resource.playbook) || is_application(resource));
     declared.filter_map(|resource| match &resource.kind {
         Kind::Unit(unit) if unit.state == Some(UnitState::Started) => {
             Some((resource, resource.host()?, &**unit))

@@ -24,6 +24,7 @@ pub(crate) fn contains_used_address(inventory: &Inventory) -> Vec<Problem> {
         ("network.gateway", "the gateway", inventory.network.gateway),
         ("vip.database", "the database VIP", inventory.vip.database),
         ("vip.kubernetes", "the Kubernetes API VIP", inventory.vip.kubernetes),
+        ("vip.edge", "the edge VIP", inventory.vip.edge),
     ];
     for (path, description, address) in others {
         taken.extend(address.map(|address| (address, path.to_owned(), description.to_owned())));

@@ -32,6 +32,18 @@ pub(crate) fn unknown_tags(inventory: &Inventory) -> Vec<Problem> {
     unknown.map(problem).collect()
 }
 
+/// Reports each entry of the list at `path` that selects no node.
+pub(crate) fn unmatched_selectors(inventory: &Inventory, path: &str, selectors: &[&str]) -> Vec<Problem> {
+    let hosts = inventory.hosts();
+    let is_unmatched = |selector: &str| !hosts.iter().any(|host| host.is_selected_by(selector));
+    let problem = |(index, selector): (usize, &&str)| {
+        inventory
+            .problem("HAC-E043", &format!("{path}[{index}]"), format!("\"{selector}\" selects no node"))
+            .help("write the name of a node, or \"@\" and a role or tag that a node has")
+    };
+    selectors.iter().enumerate().filter(|(_, selector)| is_unmatched(selector)).map(problem).collect()
+}
+
 /// Returns the key path and value of each entry in a component's `hosts`.
 pub(crate) fn hosts<'i>(
     inventory: &'i Inventory,

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::inventory::{Cidr, FirewallAllow, FirewallRestrict, Host, Inventory};
+use super::components::unmatched_selectors;
+use crate::inventory::{Cidr, FirewallAllow, Host, Inventory};
 use crate::problem::Problem;
 
 /// Rejects a trusted network of `0.0.0.0/0`, which would disable the firewall.
@@ -96,8 +97,9 @@ pub(crate) fn ineffective_restrictions(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     let restrictions = inventory.firewall.restrict.iter().enumerate();
     let problems = restrictions.flat_map(|(index, restriction)| {
-        let path = format!("firewall.restrict[{index}]");
-        let mut problems = unmatched_selectors(inventory, &hosts, &path, restriction);
+        let selectors: Vec<&str> = restriction.nodes.iter().map(|selector| &**selector).collect();
+        let mut problems =
+            unmatched_selectors(inventory, &format!("firewall.restrict[{index}].nodes"), &selectors);
         problems.extend(unrestrictable_port(inventory, &hosts, index));
         problems
     });
@@ -122,20 +124,4 @@ fn unrestrictable_port(inventory: &Inventory, hosts: &[Host], index: usize) -> O
     let help = format!("use one of {}; `firewall.ssh_from` restricts SSH", known.join(", "));
     let message = format!("port {port} is not a client port of a managed service");
     Some(inventory.problem("HAC-E064", &path, message).help(help))
-}
-
-fn unmatched_selectors(
-    inventory: &Inventory,
-    hosts: &[Host],
-    path: &str,
-    restriction: &FirewallRestrict,
-) -> Vec<Problem> {
-    let selectors = restriction.nodes.iter().enumerate();
-    let unmatched = selectors.filter(|(_, selector)| !hosts.iter().any(|host| host.is_selected_by(selector)));
-    let problems = unmatched.map(|(index, selector)| {
-        inventory
-            .problem("HAC-E043", &format!("{path}.nodes[{index}]"), format!("\"{selector}\" selects no node"))
-            .help("write the name of a node, or \"@\" and a role or tag that a node has")
-    });
-    problems.collect()
 }

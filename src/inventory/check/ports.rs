@@ -16,7 +16,8 @@ pub(crate) fn conflicts(inventory: &Inventory) -> Vec<Problem> {
     let mut clashes = Clashes::new();
     for host in inventory.hosts() {
         let mut seen: BTreeMap<(u16, &str), Port> = BTreeMap::new();
-        for port in ports(inventory, &host) {
+        // Any number of keepalived processes can use VRRP.
+        for port in ports(inventory, &host).into_iter().filter(|port| port.protocol != "vrrp") {
             let key = (port.number, port.protocol);
             let Some(first) = seen.get(&key) else {
                 seen.insert(key, port);

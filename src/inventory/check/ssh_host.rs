@@ -17,7 +17,7 @@ pub(crate) fn ambiguous(inventory: &Inventory) -> Vec<Problem> {
         let is_vip = host
             .ssh_host
             .parse()
-            .is_ok_and(|ip| [vip.database, vip.ingress, vip.kubernetes].contains(&Some(ip)));
+            .is_ok_and(|ip| [vip.database, vip.ingress, vip.kubernetes, vip.edge].contains(&Some(ip)));
         let message = if is_vip {
             format!("{} is a VIP, which moves between nodes", host.ssh_host)
         } else {

@@ -30,6 +30,13 @@ const UNUSED_KEYS: &[UnusedKey] = &[
         "add the table [k3s], or remove the line",
     ),
     (
+        "vip.edge",
+        "HAC-W266",
+        |i| !i.is_written("edge"),
+        "`vip.edge` has no effect because the inventory has no [edge] table",
+        "add the table [edge], or remove the line",
+    ),
+    (
         "truenas.dataset",
         "HAC-W110",
         |i| i.truenas.enabled.on() && i.truenas.runs_on.is_none(),

@@ -9,8 +9,12 @@ use super::free::{FreeAddresses, is_subnet_wrong, machines};
 
 fn vips(inventory: &Inventory) -> Vec<(&'static str, Ipv4Addr)> {
     let vip = &inventory.vip;
-    let vips =
-        [("vip.database", vip.database), ("vip.ingress", vip.ingress), ("vip.kubernetes", vip.kubernetes)];
+    let vips = [
+        ("vip.database", vip.database),
+        ("vip.ingress", vip.ingress),
+        ("vip.kubernetes", vip.kubernetes),
+        ("vip.edge", vip.edge),
+    ];
     vips.into_iter().filter_map(|(path, address)| address.map(|address| (path, address))).collect()
 }
 

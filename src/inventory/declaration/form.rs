@@ -14,8 +14,8 @@ use crate::inventory::value::choice::{Period, Scalar};
 use crate::inventory::value::invalid::InvalidValue;
 use crate::inventory::value::service_names::{data_key, record_name, registry_host, variable};
 use crate::inventory::value::text::{
-    Bucket, Calendar, DnsName, Email, Endpoint, HostPath, Image, Name, Quantity, Release, SecretName, Size,
-    Text, Url, User, Word,
+    Bucket, Calendar, DnsName, Email, Endpoint, HostOrTag, HostPath, Image, Name, Quantity, Release,
+    SecretName, Size, Text, Url, User, Word,
 };
 use crate::inventory::value::{Value, accepts, tried};
 
@@ -66,6 +66,7 @@ pub(super) const TYPES: &[Type] = &[
     named::<BTreeMap<String, Scalar>>("table"),
     named::<Name>("name"),
     named::<Name>("host"),
+    named::<HostOrTag>("selector"),
     named::<Ipv4Addr>("address"),
     named::<Cidr>("network"),
     named::<AddressRange>("range"),

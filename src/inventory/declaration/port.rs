@@ -8,11 +8,12 @@ use super::setting::Setting;
 use crate::inventory::port_map::{AllowedClients, Number, PortRule};
 
 /// The names of client groups that a port's `from` key accepts in addition to `@role`.
-const SOURCES: [(&str, AllowedClients); 4] = [
+const SOURCES: [(&str, AllowedClients); 5] = [
     ("lan", AllowedClients::Lan),
     ("operators", AllowedClients::Operators),
     ("clients", AllowedClients::Clients),
     ("pods", AllowedClients::Pods),
+    ("anyone", AllowedClients::Anyone),
 ];
 
 impl DeclarationParser<'_> {

@@ -156,7 +156,9 @@ impl DeclarationParser<'_> {
         let mut settings = self.implicit_settings(header.repeatable, doc, &body);
         let mut written: Vec<_> = body.settings.into_iter().collect();
         written.sort_by_key(|(_, setting)| setting.span().start);
-        settings.extend(written.into_iter().filter_map(|(name, setting)| self.setting(&name, setting)));
+        settings.extend(
+            written.into_iter().filter_map(|(name, setting)| self.setting(&name, setting, header.repeatable)),
+        );
         // After an error in the settings, skip the ports and validation rules. Their references to an invalid
         // setting would cause follow-on errors.
         let (ports, validations) =

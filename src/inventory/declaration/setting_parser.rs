@@ -15,10 +15,15 @@ use crate::inventory::value::text::Word;
 type SettingType = (&'static str, Form, Json);
 
 impl DeclarationParser<'_> {
-    pub(super) fn setting(&mut self, name: &str, raw: Spanned<RawSetting>) -> Option<Setting> {
+    pub(super) fn setting(
+        &mut self,
+        name: &str,
+        raw: Spanned<RawSetting>,
+        repeatable: bool,
+    ) -> Option<Setting> {
         let span = raw.span();
         let raw = raw.into_inner();
-        if !is_valid_name(name) || [ENABLED, HOSTS].contains(&name) {
+        if !is_valid_name(name) || name == ENABLED || (name == HOSTS && !repeatable) {
             let help = "use only a-z, 0-9 and _, and start with a letter; `enabled` and `hosts` are reserved";
             self.report(span, format!("`{name}` is not a valid setting name"), help);
             return None;

@@ -13,6 +13,7 @@
 
 mod adopt;
 mod alter_system;
+mod apps;
 mod apt_lock;
 mod restore_from_s3;
 mod member_commands;
@@ -189,6 +190,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     k3s_availability::DRILLS,
     k3s_ingress::DRILLS,
     k3s_operations::DRILLS,
+    apps::DRILLS,
     url::DRILLS,
     public_certificate::DRILLS,
     truenas::DRILLS,

@@ -94,3 +94,21 @@ install_kubernetes() {
     done
     say "$path"
 }
+
+# Prints the path of conda-forge's build of Traefik, and downloads it first if necessary.
+ensure_traefik() {
+    local path=$IMAGES/traefik-$TRAEFIK_VERSION one
+    exec {one}>"$IMAGES/traefik.lock"
+    flock "$one"
+    if [[ ! -e $path/traefik ]]; then
+        command -v micromamba >/dev/null || die "cannot download Traefik $TRAEFIK_VERSION: micromamba is not in PATH"
+        rm -rf --one-file-system "$path"
+        micromamba create --yes --quiet --prefix "$path/prefix" --override-channels --channel conda-forge \
+            traefik="$TRAEFIK_VERSION" </dev/null >&2 || die "cannot download Traefik $TRAEFIK_VERSION: micromamba failed"
+        strip -o "$path/traefik.new" "$path/prefix/bin/traefik"
+        rm -rf --one-file-system "$path/prefix"
+        mv "$path/traefik.new" "$path/traefik"
+    fi
+    exec {one}>&-
+    say "$path/traefik"
+}

@@ -1,0 +1,107 @@
+//! Validation of the edge's routes and VIP. The proxy's files contain the accepted values unquoted.
+
+use std::net::SocketAddrV4;
+
+use super::config::{HTTP_OPTIONS, Route};
+use crate::inventory::Inventory;
+use crate::inventory::check::components::unmatched_selectors;
+use crate::problem::Problem;
+
+const CODE: &str = "HAC-E266";
+
+pub(crate) fn routes(inventory: &Inventory) -> Vec<Problem> {
+    let (routes, mut problems) = (Route::all(inventory, &inventory.hosts()), Vec::new());
+    for (index, route) in routes.iter().enumerate() {
+        problems.extend(invalid_paths(inventory, route));
+        problems.extend(unsupported_keys(inventory, route));
+        problems.extend(routes[..index].iter().find_map(|earlier| duplicate(inventory, earlier, route)));
+        if route.name.starts_with("route-") {
+            problems.extend(invalid_upstreams(inventory, route));
+        }
+    }
+    problems
+}
+
+fn is_url_path(text: &str, also_allowed: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "/-._~".contains(c) || also_allowed.contains(c);
+    text.starts_with('/') && text.chars().all(is_allowed)
+}
+
+fn invalid_paths(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
+    let has_final_slash = route.path != "/" && route.path.ends_with('/');
+    let prefix = (!is_url_path(route.path, "") || has_final_slash)
+        .then_some(("path", "write a prefix such as \"/api\": letters, digits and /-._~, without a final /"));
+    let health = route.health.filter(|health| !is_url_path(health, "?=&"));
+    let health = health.map(|_| ("health", "write a path such as \"/up\": letters, digits and /-._~?=&"));
+    let problem = |(key, help): (&str, &str)| {
+        let path = route.table.path_of(key);
+        inventory.problem(CODE, &path, format!("`{path}` is not a valid URL path")).help(help)
+    };
+    prefix.into_iter().chain(health).map(problem).collect()
+}
+
+/// Rejects keys that need an edge, or that only Traefik implements.
+fn unsupported_keys(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
+    let (extra, requirement) = match inventory.setting("edge.proxy") {
+        _ if !inventory.has_built_in("edge") => (Some("path"), "the table [edge]"),
+        Some(proxy) if proxy != "traefik" => (None, "proxy = \"traefik\" in [edge]"),
+        _ => return Vec::new(),
+    };
+    let paths = HTTP_OPTIONS.into_iter().chain(extra).map(|key| route.table.path_of(key));
+    let problem = |path: String| {
+        let message = format!("`{path}` requires {requirement}");
+        inventory.problem(CODE, &path, message).help("remove the line, or serve the route with Traefik")
+    };
+    paths.filter(|path| inventory.is_written(path)).map(problem).collect()
+}
+
+fn duplicate(inventory: &Inventory, earlier: &Route<'_>, route: &Route<'_>) -> Option<Problem> {
+    let name = earlier.names.intersection(&route.names).next().filter(|_| earlier.path == route.path)?;
+    let message = format!("two routes serve {name}{}", route.path);
+    let problem = inventory.problem(CODE, &route.table.path_of("names"), message);
+    let problem = problem.also(inventory.span(&earlier.table.path_of("names")), "the other route");
+    Some(problem.help("change `names` or `path` in one of them"))
+}
+
+fn invalid_upstreams(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
+    let (table, path) = (&route.table, route.table.path_of("upstreams"));
+    let help = "set upstreams = [\"10.0.0.5:3000\"], or `hosts` and `port`";
+    let mut problems = unmatched_selectors(inventory, &table.path_of("hosts"), &table.texts("hosts"));
+    if route.upstreams.is_empty() && problems.is_empty() {
+        problems.push(inventory.problem(CODE, &path, "the route has no upstream").help(help));
+    }
+    for (index, upstream) in table.texts("upstreams").into_iter().enumerate() {
+        if !upstream.parse::<SocketAddrV4>().is_ok_and(|address| address.port() > 0) {
+            let message = "an upstream must be an IPv4 address and a port";
+            problems.push(inventory.problem(CODE, &format!("{path}[{index}]"), message).help(help));
+        }
+    }
+    let edges = inventory.hosts().into_iter().filter(|host| host.has("edge")).map(|host| host.address);
+    let mut own = edges.chain(inventory.vip.edge).flat_map(|ip| [format!("{ip}:80"), format!("{ip}:443")]);
+    problems.extend(own.find(|address| route.upstreams.contains(address)).map(|address| {
+        let key = if table.texts("upstreams").contains(&&*address) { "upstreams" } else { "hosts" };
+        inventory
+            .problem(CODE, &table.path_of(key), format!("the upstream {address} is the edge itself"))
+            .help("run the server on another port or node")
+    }));
+    problems
+}
+
+/// Rejects an edge VIP that keepalived could not announce.
+pub(crate) fn vip(inventory: &Inventory) -> Vec<Problem> {
+    let Some(vip) = inventory.vip.edge.filter(|_| inventory.has_built_in("edge")) else { return Vec::new() };
+    let id = u32::from(vip.octets()[3]);
+    let mut problems = Vec::new();
+    if id == 0 || inventory.virtual_routers().iter().any(|router| router.id == id) {
+        let message = format!("the last octet of the edge VIP is its VRRP id, and {id} is invalid or in use");
+        problems.push(inventory.problem("HAC-E045", "vip.edge", message).help("choose another address"));
+    }
+    let hosts = inventory.hosts();
+    let is_remote = |address| inventory.lan_of(vip).is_some() && !inventory.share_a_lan(vip, address);
+    problems.extend(hosts.iter().find(|host| host.has("edge") && is_remote(host.address)).map(|host| {
+        let message = format!("the edge node {} is not on the LAN of the VIP {vip}", host.name);
+        let help = "choose edge nodes on one LAN, or remove the VIP and publish the address of each node";
+        inventory.problem(CODE, "vip.edge", message).help(help)
+    }));
+    problems
+}

@@ -1,0 +1,8 @@
+//! The HTTPS edge outside Kubernetes, and the routes that it serves.
+//!
+//! `playbooks/edge.toml` installs the proxy, and `templates/edge/hacluster_edge.py` loads its routes and
+//! reads them back.
+
+pub(crate) mod checks;
+pub(crate) mod config;
+pub(crate) mod status;

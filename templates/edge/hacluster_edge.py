@@ -1,0 +1,297 @@
+#!/usr/bin/python3
+"""Managed by hacluster. Loads the edge's routes and certificate into its proxy, and reads them back.
+
+The proxy reads only the copies in /run/hacluster-edge, which `prepare` makes from the files in /etc/hacluster/edge.
+A changed file therefore takes effect at a reload, and that reload fails unless the proxy then serves the change.
+"""
+
+import csv
+import hashlib
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+CONFIG = Path("/etc/hacluster/edge")
+STATE = Path("/var/lib/hacluster-edge")
+RUNTIME = Path("/run/hacluster-edge")
+VERIFY_SECONDS = 20
+# `apply` requests a new certificate if the renewal timer has left less validity than this.
+MIN_VALID_SECONDS = 86400
+
+Settings = dict[str, Any]
+
+
+class Failure(Exception):
+    """An error that is reported without a traceback."""
+
+
+def run(*command: str | Path) -> subprocess.CompletedProcess[str]:
+    """Runs a command, and captures stdout and stderr together."""
+    return subprocess.run(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
+    )
+
+
+def curl(*arguments: str) -> subprocess.CompletedProcess[str]:
+    return run("curl", "-qfsS", "--noproxy", "*", "-m", "3", *arguments)
+
+
+def read_settings(path: Path = CONFIG / "edge.json") -> Settings:
+    settings: Settings = json.loads(path.read_bytes())
+    return settings
+
+
+def install(path: Path, text: str, mode: int = 0o640) -> None:
+    """Replaces a file atomically. Traefik ignores the temporary file, because its name has no known extension."""
+    with tempfile.NamedTemporaryFile("w", dir=path.parent, delete=False) as file:
+        file.write(text)
+        file.flush()
+        os.fsync(file.fileno())
+    shutil.chown(file.name, group="edge")
+    os.chmod(file.name, mode)
+    os.replace(file.name, path)
+
+
+def first_certificate(pem: str) -> bytes:
+    match = re.search("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", pem, re.DOTALL)
+    return ssl.PEM_cert_to_DER_cert(match[0]) if match else b""
+
+
+def served_certificate(name: str) -> bytes | None:
+    # The caller compares the certificate itself, so the chain is not verified.
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with socket.create_connection(("127.0.0.1", 443), 3) as plain, context.wrap_socket(plain, server_hostname=name) as tls:
+        return tls.getpeercert(binary_form=True)
+
+
+def check_certificate(path: str | Path, *names: str) -> None:
+    """Fails unless the file holds a current certificate for all names, and its key."""
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(path, password=lambda: "")
+    except ssl.SSLError as error:
+        if error.reason == "KEY_VALUES_MISMATCH":
+            raise Failure("the private key does not belong to the certificate") from None
+        raise Failure("expected a certificate and its unencrypted private key in PEM format") from None
+    if run("openssl", "x509", "-noout", "-checkend", "0", "-in", path).returncode:
+        raise Failure("the certificate has expired")
+    for name in names:
+        if "does match" not in run("openssl", "x509", "-noout", "-checkhost", name, "-in", path).stdout:
+            raise Failure(f"the certificate does not cover {name}")
+
+
+def is_serving(route: Settings, upstream: str) -> bool:
+    if route["health"]:
+        return curl("-o", "/dev/null", "-H", f"Host: {route['names'][0]}", upstream + route["health"]).returncode == 0
+    address, port = upstream.split(":")
+    try:
+        socket.create_connection((address, int(port)), 3).close()
+    except OSError:
+        return False
+    return True
+
+
+def check_settings(path: str) -> None:
+    """Rejects a change that would leave a working [[route]] without a healthy upstream."""
+    if not (RUNTIME / "edge.json").exists():
+        return
+    loaded = {route["name"]: route for route in read_settings(RUNTIME / "edge.json")["routes"]}
+    for new in read_settings(Path(path))["routes"]:
+        old = loaded.get(new["name"], new)
+        if old == new or not new["name"].startswith("route-"):
+            continue
+        is_new_serving = any(is_serving(new, upstream) for upstream in new["upstreams"])
+        if not is_new_serving and any(is_serving(old, upstream) for upstream in old["upstreams"]):
+            name, upstreams = new["name"].removeprefix("route-"), ", ".join(new["upstreams"])
+            raise Failure(f"the route {name} works now, but none of its new upstreams is healthy: {upstreams}")
+
+
+def certificate_pem(settings: Settings) -> str:
+    if settings["certificate"] == "provided":
+        return (CONFIG / "provided.crt").read_text()
+    if settings["acme"] and (STATE / "issued.pem").exists():
+        return (STATE / "issued.pem").read_text()
+    return (CONFIG / "cluster.crt").read_text() + (CONFIG / "cluster.key").read_text()
+
+
+def proxy_config(settings: Settings) -> tuple[str, str]:
+    """Returns the proxy's configuration, and a marker in it that changes with the configuration or certificate."""
+    text = (CONFIG / ("routes.json" if settings["proxy"] == "traefik" else "haproxy.cfg")).read_text()
+    marker = "loaded-" + hashlib.sha256(text.encode() + first_certificate(certificate_pem(settings))).hexdigest()[:16]
+    if settings["proxy"] == "haproxy":
+        return f"{text}\nbackend {marker}\n", marker
+    config = json.loads(text)
+    config["http"]["middlewares"][marker] = {"retry": {"attempts": 1}}
+    return json.dumps(config, indent=2), marker
+
+
+def prepare() -> None:
+    settings = read_settings()
+    config, _ = proxy_config(settings)
+    (RUNTIME / "traefik").mkdir(parents=True, exist_ok=True)
+    install(RUNTIME / "tls.pem", certificate_pem(settings))
+    install(RUNTIME / ("traefik/routes.yml" if settings["proxy"] == "traefik" else "haproxy.cfg"), config)
+    install(RUNTIME / "edge.json", json.dumps(settings))
+
+
+def query_traefik() -> Any:
+    response = curl("http://127.0.0.1:8406/api/rawdata")
+    if response.returncode:
+        raise OSError(response.stdout.strip())
+    return json.loads(response.stdout)
+
+
+def query_haproxy() -> list[dict[str, str]]:
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(3)
+        connection.connect("/run/edge/admin.sock")
+        connection.sendall(b"show stat\n")
+        return list(csv.DictReader(connection.makefile()))
+
+
+def traefik_differences(config: str, marker: str) -> list[str]:
+    loaded = query_traefik()
+    if f"{marker}@file" not in loaded.get("middlewares", {}):
+        return ["Traefik has not loaded the routes in /etc/hacluster/edge/routes.json"]
+    expected = {f"{name}@file" for name in json.loads(config)["http"]["routers"]}
+    routers = {name: router for name, router in loaded["routers"].items() if name.endswith("@file")}
+    found = [f"Traefik has no router {name}" for name in sorted(expected - routers.keys())]
+    found += [f"Traefik has the unmanaged router {name}" for name in sorted(routers.keys() - expected)]
+    errors = {name: "; ".join(router["error"]) for name, router in routers.items() if router.get("error")}
+    return found + [f"Traefik rejects the router {name}: {error}" for name, error in errors.items()]
+
+
+def differences() -> list[str]:
+    """Compares the routes and the certificate that the proxy serves with the files."""
+    settings = read_settings()
+    config, marker = proxy_config(settings)
+    try:
+        if settings["proxy"] == "traefik":
+            found = traefik_differences(config, marker)
+        else:
+            is_loaded = any(row["# pxname"] == marker for row in query_haproxy())
+            found = [] if is_loaded else ["HAProxy has not loaded /etc/hacluster/edge/haproxy.cfg"]
+        if not found and served_certificate(settings["names"][0]) != first_certificate(certificate_pem(settings)):
+            found.append("the proxy serves another certificate")
+    except OSError as error:
+        return [f"the proxy does not respond: {error}"]
+    return found
+
+
+def print_differences() -> None:
+    for difference in differences():
+        print(difference)
+
+
+def verify() -> None:
+    deadline = time.monotonic() + VERIFY_SECONDS
+    while found := differences():
+        if time.monotonic() > deadline or " rejects " in found[-1]:
+            raise Failure("\n".join(found))
+        time.sleep(0.2)
+
+
+def reload() -> None:
+    settings = read_settings()
+    if settings["certificate"] == "provided":
+        check_certificate(CONFIG / "provided.crt", *settings["names"])
+    if settings["proxy"] == "haproxy":
+        result = run("haproxy", "-c", "-f", CONFIG / "haproxy.cfg")
+        if result.returncode:
+            raise Failure(result.stdout)
+    prepare()
+    if settings["proxy"] == "haproxy":
+        os.kill(int(os.environ["MAINPID"]), signal.SIGUSR2)
+    verify()
+
+
+def has_certificate(server: str, *names: str) -> None:
+    if json.loads((STATE / "issued.json").read_bytes()) != {"server": server, "names": list(names)}:
+        raise Failure("the certificate has other names or another issuer")
+    if run("openssl", "x509", "-noout", "-checkend", str(MIN_VALID_SECONDS), "-in", STATE / "issued.crt").returncode:
+        raise Failure("the certificate expires within a day")
+
+
+def renew() -> None:
+    """Requests a certificate if the names have changed or Certbot considers it due, and loads it."""
+    settings = read_settings()
+    acme, directory = settings["acme"], STATE / "certbot"
+    STATE.mkdir(exist_ok=True)
+    STATE.chmod(0o755)
+    if acme["has_own_ca"]:
+        os.environ["REQUESTS_CA_BUNDLE"] = str(CONFIG / "acme-ca.crt")
+    # Certbot would keep a certificate from another CA if the name stayed the same.
+    name = hashlib.sha256(acme["server"].encode()).hexdigest()[:16]
+    command = ["certbot", "certonly", "--non-interactive", "--agree-tos", "--keep-until-expiring"]
+    command += ["--renew-with-new-domains", f"--cert-name={name}", f"--server={acme['server']}"]
+    command += [f"--config-dir={directory}", f"--work-dir={directory}/work", f"--logs-dir={directory}/logs"]
+    result = run(*command, "--max-log-backups=10", f"--domains={','.join(settings['names'])}", *acme["options"])
+    if result.returncode:
+        noise = ("Saving debug log", "Ask for help", "Hint:")
+        lines = [line for line in result.stdout.splitlines() if line.strip() and not line.startswith(noise)]
+        raise Failure("\n".join([*lines, f"no certificate was issued; the log is in {directory}/logs"]))
+    chain, key = ((directory / "live" / name / file).read_text() for file in ("fullchain.pem", "privkey.pem"))
+    install(STATE / "issued.pem", chain + key, 0o600)
+    if differences() and run("systemctl", "reload", "edge.service").returncode:
+        raise Failure("the proxy did not load the new certificate; see `hacluster logs edge`")
+    # keepalived prefers a node that has this file, so it is written after the proxy serves the certificate.
+    install(STATE / "issued.crt", chain, 0o644)
+    install(STATE / "issued.json", json.dumps({"server": acme["server"], "names": settings["names"]}), 0o644)
+
+
+def healthy_upstreams(settings: Settings) -> dict[str, list[str]]:
+    if settings["proxy"] == "haproxy":
+        rows = [row for row in query_haproxy() if row["type"] == "2" and row["status"].startswith("UP")]
+        return {r["name"]: [row["svname"] for row in rows if row["# pxname"] == r["name"]] for r in settings["routes"]}
+    services, healthy = query_traefik()["services"], {}
+    for route in settings["routes"]:
+        states = services.get(f"{route['name']}@file", {}).get("serverStatus", {})
+        # Without a health check, Traefik reports every upstream as up.
+        up = [upstream for upstream in route["upstreams"] if states.get(f"http://{upstream}") == "UP"]
+        healthy[route["name"]] = [upstream for upstream in up if route["health"] or is_serving(route, upstream)]
+    return healthy
+
+
+def report() -> None:
+    """Prints the state that `hacluster status` shows."""
+    settings = read_settings(RUNTIME / "edge.json")
+    end = run("openssl", "x509", "-noout", "-enddate", "-in", RUNTIME / "tls.pem").stdout.strip().partition("=")[2]
+    state = {
+        "healthy_upstreams": healthy_upstreams(settings),
+        "valid_days": int((ssl.cert_time_to_seconds(end) - time.time()) // 86400),
+        "is_placeholder": bool(settings["acme"]) and not (STATE / "issued.pem").exists(),
+    }
+    print(json.dumps(state))
+
+
+COMMANDS: dict[str, Callable[..., None]] = {
+    "check-certificate": check_certificate,
+    "check-settings": check_settings,
+    "differences": print_differences,
+    "has-certificate": has_certificate,
+    "prepare": prepare,
+    "reload": reload,
+    "renew": renew,
+    "report": report,
+    "verify": verify,
+}
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or sys.argv[1] not in COMMANDS:
+        sys.exit(f"usage: hacluster-edge {'|'.join(COMMANDS)} [ARGUMENT...]")
+    os.umask(0o022)
+    try:
+        COMMANDS[sys.argv[1]](*sys.argv[2:])
+    except (Failure, OSError, json.JSONDecodeError) as failure:
+        sys.exit(str(failure))

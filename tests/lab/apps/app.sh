@@ -1,0 +1,45 @@
+#!/bin/sh
+# The application of the drills. The name by which the script is called selects its task, and every task
+# that uses the database adds a row to the table `events`.
+set -eu
+
+record() {
+    psql -XAtq -c "insert into events (kind, version) values ('$1', '$VERSION') returning 'row ' || id" "$DATABASE_URL"
+}
+
+case ${0##*/} in
+serve)
+    [ "$VERSION" != crashing ] || { echo "cannot parse the configuration" >&2 && exit 1; }
+    for directory in /tmp/www /tmp/www/api; do
+        mkdir -p $directory
+        for page in write read; do echo "exec /bin/$page" >$directory/$page.cgi; done
+    done
+    echo '*.cgi:/bin/sh' >/tmp/httpd.conf
+    echo "$VERSION $(hostname)" | tee /tmp/www/index.html >/tmp/www/api/index.html
+    [ "$VERSION" = unhealthy ] || touch /tmp/www/health /tmp/www/api/health
+    echo "serving version $VERSION"
+    trap exit TERM
+    httpd -f -p "$PORT" -h /tmp/www -c /tmp/httpd.conf &
+    wait
+    ;;
+worker)
+    trap exit TERM
+    until record worker; do sleep 1; done
+    sleep infinity &
+    wait
+    ;;
+migrate)
+    [ "$VERSION" != bad-migration ] || { echo "column \"name\" already exists" >&2 && exit 3; }
+    psql -Xq -c 'create table if not exists events (id serial, kind text, version text)' "$DATABASE_URL"
+    record migration
+    ;;
+cleanup) record job ;;
+write)
+    row=$(record request)
+    printf 'Content-Type: text/plain\r\n\r\n%s\n' "$row"
+    ;;
+read)
+    is_replica=$(psql -XAtc 'select pg_is_in_recovery()' "$DATABASE_READ_URL")
+    printf 'Content-Type: text/plain\r\n\r\n%s\n' "$is_replica"
+    ;;
+esac

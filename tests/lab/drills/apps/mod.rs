@@ -1,0 +1,133 @@
+//! Drills that take the example inventories from an HTTPS request to the database.
+//!
+//! `site` adapts an example to the lab, `releases` checks good and bad releases under load, `faults` cuts the
+//! power of nodes, and `edge` checks routes and certificates.
+
+mod edge;
+mod faults;
+mod releases;
+mod site;
+
+use self::site::{Site, apply};
+use crate::command::{Result, ensure};
+use crate::page::DocPage;
+use crate::runner::{Drill, Tier};
+use crate::stage::{Stage, StartState};
+
+pub const DRILLS: &[Drill] = &[
+    Drill {
+        name: "apps-traefik",
+        cases: &[],
+        tier: Tier::Pods,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
+        expected: "two-servers.toml serves HTTPS through Traefik: no failed request in good and bad releases, < 10 s without the active edge, and a power cut needs no login",
+        run: two_servers,
+    },
+    Drill {
+        name: "apps-haproxy",
+        cases: &[],
+        tier: Tier::Pods,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
+        expected: "app-platform.toml serves HTTPS through HAProxy: no failed request in a release, < 10 s without the active edge, and a lost application node fails only requests in flight",
+        run: app_platform,
+    },
+];
+
+const TWO_SERVERS: Site = Site {
+    file: "two-servers.toml",
+    network: "192.168.20",
+    node_names: ["server1", "server2", "witness"],
+    owner: "inlock",
+    repositories: "web",
+    host_name: "inlock.example",
+    prefix: "",
+    database: "app",
+};
+
+const APP_PLATFORM: Site = Site {
+    file: "app-platform.toml",
+    network: "10.0.0",
+    node_names: ["node1", "node2", "node3"],
+    owner: "platform",
+    repositories: "frontend backend",
+    host_name: "platform.example",
+    prefix: "/api",
+    database: "platform",
+};
+
+/// Applies the example, and checks that a request writes to the database and that nothing is left to change.
+fn first_apply(stage: &mut Stage, site: &Site) -> Result<String> {
+    let took = apply(stage)?.took.as_secs();
+    let response = site.curl(stage, &site.database_page("write"), &[])?.ok()?.stdout;
+    ensure!(response.starts_with("row "), "{response}");
+    site.wait_for_page(stage, &site.database_page("read"), "t")?;
+    for kind in ["request", "migration"] {
+        let count = site.count_events(stage, &format!("kind = '{kind}'"))?;
+        ensure!(count == 1, "{count} rows of the kind {kind}");
+    }
+    stage.expect_converged()?;
+    stage.expect(0, &["drift-check"])?;
+    faults::wait_until_healthy(stage)?;
+    Ok(format!("applied in {took} s"))
+}
+
+fn run_guide_commands(stage: &mut Stage) -> Result {
+    let mut page = DocPage::read_section("docs/guides/applications.md", "Inspect an application")?;
+    let expectations = [
+        ("hacluster status", "web:1.0 on node1, node2"),
+        ("hacluster logs", "serving version 1.0"),
+        ("hacluster exec --app", "row "),
+        ("hacluster explain faults", "app-web"),
+    ];
+    for (command, expected) in expectations {
+        let output = page.run(stage, command)?;
+        ensure!(output.stdout.contains(expected), "no {expected:?}: {}", output.describe());
+    }
+    page.finish().map(drop)
+}
+
+fn two_servers(stage: &mut Stage) -> Result<String> {
+    let site = &TWO_SERVERS;
+    site.prepare_with_edge(stage)?;
+    site::supply_traefik(stage)?;
+    let applied = first_apply(stage, site)?;
+    edge::check_every_node_has_a_certificate(stage, site)?;
+    run_guide_commands(stage)?;
+    releases::check_job_runs_once(stage, site)?;
+    let requests = site.without_failures(stage, |stage| {
+        releases::check_release(stage, site, "web")?;
+        releases::check_bad_releases(stage, site, "web")
+    })?;
+    edge::check_routes_and_options(stage, site)?;
+    let gap = faults::lose_active_edge(stage, site)?;
+    let recovery = faults::cut_all_power(stage, site)?;
+    edge::check_provided_certificate(stage, site)?;
+    stage.expect_converged()?;
+    Ok(format!(
+        "{applied}; 0 of {requests} requests failed in releases; active edge lost: {gap:.1} s; power cut: {recovery} s"
+    ))
+}
+
+fn app_platform(stage: &mut Stage) -> Result<String> {
+    let site = &APP_PLATFORM;
+    site.prepare_with_edge(stage)?;
+    edge::use_lab_dns(stage)?;
+    let applied = first_apply(stage, site)?;
+    edge::check_every_node_has_a_certificate(stage, site)?;
+    edge::check_tls_versions_and_tiers(stage, site)?;
+    let workers = site.count_events(stage, "kind = 'worker'")?;
+    ensure!(workers == 2, "{workers} workers have started");
+    let requests = site.without_failures(stage, |stage| {
+        releases::change_tag(stage, "frontend", "1.0", "1.1")?;
+        releases::check_release(stage, site, "backend")
+    })?;
+    site.wait_for_page(stage, "/api/", "1.1")?;
+    let failed = faults::lose_application_node(stage, site)?;
+    let gap = faults::lose_active_edge(stage, site)?;
+    stage.expect_converged()?;
+    Ok(format!(
+        "{applied}; 0 of {requests} requests failed in a release, {failed} with a lost node; active edge lost: {gap:.1} s"
+    ))
+}
