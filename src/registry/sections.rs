@@ -1,7 +1,8 @@
 //! Lists the components that contribute to `status` and to `explain faults`.
 
 use crate::component::{
-    alertmanager, app, edge, etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, redis, sentinel,
+    alertmanager, app, docker, edge, etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, redis,
+    sentinel,
 };
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
@@ -60,14 +61,20 @@ pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {
     pgbackrest::losses::single_loss(inventory)
         .into_iter()
         .chain(redis::losses::single_loss(inventory))
+        .chain(docker::losses::single_loss(inventory))
         .collect()
 }
 
 /// Returns the effect of losing exactly the `lost` hosts. Only components whose hosts are not
 /// interchangeable are included.
 pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<LossOutcome> {
-    [patroni::losses::outcomes_without, pgbackrest::losses::outcomes_without, redis::losses::outcomes_without]
-        .iter()
-        .flat_map(|outcomes| outcomes(inventory, lost))
-        .collect()
+    [
+        patroni::losses::outcomes_without,
+        pgbackrest::losses::outcomes_without,
+        redis::losses::outcomes_without,
+        docker::losses::outcomes_without,
+    ]
+    .iter()
+    .flat_map(|outcomes| outcomes(inventory, lost))
+    .collect()
 }

@@ -229,8 +229,11 @@ fn fill_keys(document: &mut Table, random: &mut StdRng) -> BTreeMap<String, (Str
                     random,
                 )
             });
-            // Skip `manifests.files`, because its values must name existing files.
-            for (value, tagged) in candidates.filter(|_| path != "manifests.files").collect::<Vec<_>>() {
+            // Skip the keys whose values must name existing files.
+            for (value, tagged) in candidates
+                .filter(|_| !["manifests.files", "compose.file"].contains(&&*path))
+                .collect::<Vec<_>>()
+            {
                 let changed = with_value(document, &path, &merged(document, &path, value));
                 let errors = errors(&changed);
                 if errors.is_empty() {

@@ -14,6 +14,8 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "redis/redis.conf.j2" | "cloudflare/login.j2" | "monitoring/client.curl.j2" => {
             by_line(backslash_words)
         }
+        "compose/env.j2" => by_line(dotenv),
+        "kamal/authorized_keys.j2" => by_line(|line| vec![line.to_owned()]),
         // Parse each line twice, because Sentinel rewrites its configuration without quotes and reads it
         // again.
         "sentinel/sentinel.conf.j2" => by_line(|line| backslash_words(&backslash_words(line).join(" "))),
@@ -35,6 +37,24 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
 
 fn split(line: &str, separators: &str) -> Vec<String> {
     line.split(|c| separators.contains(c)).map(str::to_owned).collect()
+}
+
+/// Reads a name and a double-quoted value as Compose does, which expands variables and escapes.
+fn dotenv(line: &str) -> Vec<String> {
+    let (name, quoted) = line.split_once("=\"").unwrap();
+    let (mut value, mut characters) = (String::new(), quoted.chars());
+    while let Some(c) = characters.next().filter(|c| *c != '"') {
+        value.push(match c {
+            '$' => INTERPRETED,
+            '\\' => match characters.next().unwrap() {
+                'n' => '\n',
+                escaped @ ('\\' | '"' | '$') => escaped,
+                _ => INTERPRETED,
+            },
+            _ => c,
+        });
+    }
+    vec![name.to_owned(), value]
 }
 
 fn ini(line: &str) -> Vec<String> {

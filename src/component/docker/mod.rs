@@ -1,3 +1,4 @@
-//! Docker Engine. Its table and resources are in `playbooks/docker.toml`.
+//! Docker Engine and Compose projects, whose tables are in `playbooks/docker.toml` and `playbooks/compose.toml`.
 
 pub(crate) mod checks;
+pub(crate) mod losses;

@@ -1,8 +1,9 @@
 //! Drills that take the example inventories from an HTTPS request to the database.
 //!
 //! `site` adapts an example to the lab, `releases` checks good and bad releases under load, `faults` cuts the
-//! power of nodes, and `edge` checks routes and certificates.
+//! power of nodes, `edge` checks routes and certificates, and `deploy_tools` checks Compose and Kamal.
 
+mod deploy_tools;
 mod edge;
 mod faults;
 mod releases;
@@ -102,8 +103,10 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
     })?;
     edge::check_routes_and_options(stage, site)?;
     let gap = faults::lose_active_edge(stage, site)?;
+    deploy_tools::check_compose(stage)?;
     let recovery = faults::cut_all_power(stage, site)?;
     edge::check_provided_certificate(stage, site)?;
+    deploy_tools::check_kamal(stage, site)?;
     stage.expect_converged()?;
     Ok(format!(
         "{applied}; 0 of {requests} requests failed in releases; active edge lost: {gap:.1} s; power cut: {recovery} s"
