@@ -15,9 +15,9 @@ use super::value::service_names::endpoint_authority;
 use super::virtual_router::VirtualRouter;
 use crate::registry::config::Contents;
 use crate::registry::config::PostgresInstance;
-use crate::registry::config::image_digests;
 use crate::registry::config::reserved_memory;
 use crate::registry::config::{DockerApp, NodeSizing, Route, Server};
+use crate::registry::config::{cron_jobs, image_digests, ingress_apps};
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
 pub(super) fn context(tables: &Tables) -> Value {
@@ -76,11 +76,13 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
     computed
 }
 
-/// Adds the applications that run outside Kubernetes, and the routes of the edge.
+/// Adds the applications and their jobs, and the routes of the edge.
 fn add_applications(tables: &Tables, hosts: &[Host], computed: &mut Value) {
     let routes = if tables.has_built_in("edge") { Route::all(tables, hosts) } else { Vec::new() };
     computed["container_network"] = json!(tables.container_network());
     computed["docker_apps"] = DockerApp::all(tables).iter().map(|app| app.variables(hosts)).collect();
+    computed["cron_jobs"] = cron_jobs(tables);
+    computed["ingress_apps"] = ingress_apps(tables);
     computed["edge_names"] = json!(routes.iter().flat_map(|route| &route.names).collect::<BTreeSet<_>>());
     computed["edge_routes"] = to_json(&routes);
 }

@@ -94,6 +94,7 @@ const RULES: &[Rule] = &[
     app::missing_runtime,
     app::keys_of_other_runtime,
     app::placement,
+    app::cron_schedules,
     edge::routes,
     edge::vip,
     patroni::timing::patroni_minima,

@@ -1,7 +1,7 @@
 //! The product settings that the engine needs for template variables, secret references, drafts and
 //! package sources.
 
-pub(crate) use crate::component::app::config::DockerApp;
+pub(crate) use crate::component::app::config::{DockerApp, cron_jobs, ingress_apps};
 pub(crate) use crate::component::edge::config::Route;
 pub(crate) use crate::component::ingress::config::Certificate;
 pub(crate) use crate::component::k3s::config::pinned_images::image_digests;

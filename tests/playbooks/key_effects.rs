@@ -21,6 +21,7 @@ haproxy = { enabled = true }
 docker = { enabled = true }
 compose = { enabled = true, file = "metallb/pool.yaml.j2" }
 kamal = { enabled = true, hosts = ["node3"], authorized_keys = ["ssh-ed25519 AAAA"] }
+job = { enabled = true, command = ["cleanup"] }
 edge = { enabled = true }
 route = { enabled = true, names = ["wiki.example.org"], hosts = ["node3"] }
 k3s = { enabled = true, registry = [{ host = "ghcr.io", username = "you", password = "secret://registry" }] }

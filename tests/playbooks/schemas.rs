@@ -25,6 +25,21 @@ database     = "app"
 env          = { MODE = "on", SLOTS = 3 }
 secrets      = { KEY = "secret://key" }
 volumes      = { "/uploads" = "nas:/mnt/tank/uploads" }
+command      = ["serve"]
+cpu_limit    = "2"
+cpu_target   = 70
+stop_timeout = 60
+spread       = ["topology.kubernetes.io/zone"]
+quota        = { pods = "20", "limits.cpu" = "16" }
+cluster_env  = true
+sticky       = true
+network_policy   = true
+security_headers = true
+
+[[app]]
+name   = "mailer"
+image  = "ghcr.io/example/shop:1.4"
+worker = true
 "#;
 
 /// Returns the objects of all rendered manifests as one YAML stream.
@@ -58,10 +73,13 @@ fn every_rendered_field_is_in_the_kubernetes_schema() {
         "hostnames   = [\"app.ailakshya.in\"]",
         "hostnames   = [\"app.ailakshya.in\", \"shop.example.org\"]",
     );
+    let text = text
+        .replace("[job]\nenabled  = false", "[job]\ncommand = [\"cleanup\"]")
+        .replace("app      = \"app\"", "app = \"shop\"");
     let inventory = inventory::parse("cluster.toml", format!("{text}{EXTRA_APP}").as_bytes());
     let objects =
         rendered_objects(&Cluster::from_inventory(inventory.unwrap_or_else(|problems| panic!("{problems}"))));
-    insta::assert_snapshot!(validate_objects(&objects), @"31 objects; all known");
+    insta::assert_snapshot!(validate_objects(&objects), @"39 objects; all known");
     for (right, wrong) in [("replicas", "replica"), ("addresses", "address"), ("dnsNames", "names")] {
         let report = validate_objects(&objects.replacen(&format!("{right}:"), &format!("{wrong}:"), 1));
         assert!(report.contains(&format!("'{wrong}' was unexpected")), "{report}");

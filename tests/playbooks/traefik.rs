@@ -119,3 +119,23 @@ fn traefik_keeps_the_forwarded_address_only_from_pods() {
     assert_eq!(forwarded_from("127.0.0.42"), "203.0.113.7, 127.0.0.42 200 ");
     assert_eq!(forwarded_from("127.0.0.1"), "127.0.0.1 200 ");
 }
+
+#[test]
+fn traefik_applies_the_http_options_of_an_application() {
+    let options =
+        "rate_limit = 1\nsecurity_headers = true\nsticky = true\ncors_origins = [\"https://a.example/\"]";
+    let text = example_inventory("cold-storage.toml").source().text.clone();
+    let text = text.replace("\n[app]\n", &format!("\n[app]\n{options}\n"));
+    let text = text.replace("\n[cloudflare]\n", "\n[cloudflare]\nenabled = false\n");
+    let inventory = inventory::parse("options.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}"));
+    let ingress = IngressFixture::start_with(&rendered_objects(&Cluster::from_inventory(inventory)));
+    let options = ["-i", "--retry", "3", "-H", "Origin: https://a.example"];
+    let response = ingress.get_with("https://app.ailakshya.in/", &options).to_lowercase();
+    for header in
+        ["strict-transport-security", "allow-origin: https://a.example\r", "cookie: app-app-instance="]
+    {
+        assert!(response.contains(header), "no {header}: {response}");
+    }
+    let burst = ingress.get("https://app.ailakshya.in/[1-20]");
+    assert!(burst.contains(" 429 "), "{burst}");
+}

@@ -1,30 +1,23 @@
 //! Validation of `[[app]]` that depends on where the applications run.
 
-use super::config::DockerApp;
+use super::config::{DockerApp, cron_schedule};
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
 use crate::inventory::tables::DeclaredTable;
 use crate::problem::Problem;
 
 const CODE: &str = "HAC-E265";
-const KUBERNETES_ONLY: &[&str] = &["replicas", "max_replicas", "liveness"];
-const DOCKER_ONLY: &[&str] = &[
-    "hosts",
-    "node_port",
-    "path",
-    "command",
-    "worker",
-    "migrate",
-    "registry_username",
-    "cpu_limit",
-    "start_timeout",
-    "stop_timeout",
-    "otlp_endpoint",
-    "rate_limit",
-    "cors_origins",
-    "security_headers",
-    "sticky",
+const KUBERNETES_ONLY: &[&str] = &[
+    "replicas",
+    "max_replicas",
+    "liveness",
+    "cpu_target",
+    "spread",
+    "quota",
+    "network_policy",
+    "cluster_env",
 ];
+const DOCKER_ONLY: &[&str] = &["hosts", "node_port", "path", "migrate", "registry_username", "start_timeout"];
 
 /// Requires `[k3s]` with `[ingress]`, or `[docker]`.
 pub(crate) fn missing_runtime(inventory: &Inventory) -> Vec<Problem> {
@@ -63,7 +56,9 @@ pub(crate) fn keys_of_other_runtime(inventory: &Inventory) -> Vec<Problem> {
     let paths = apps.iter().flat_map(|app| keys.iter().map(|key| app.path_of(key)));
     let problem = |path: String| {
         let message = format!("`{path}` is not available for an application on {runtime}");
-        inventory.problem(CODE, &path, message).help("remove the line")
+        let is_login = path.ends_with(".registry_username");
+        let help = if is_login { "move the login to a [[k3s.registry]] table" } else { "remove the line" };
+        inventory.problem(CODE, &path, message).help(help)
     };
     paths.filter(|path| inventory.is_written(path)).map(problem).collect()
 }
@@ -82,4 +77,17 @@ pub(crate) fn placement(inventory: &Inventory) -> Vec<Problem> {
         }));
     }
     problems
+}
+
+/// Rejects the schedule of a job on Kubernetes if cron cannot express it.
+pub(crate) fn cron_schedules(inventory: &Inventory) -> Vec<Problem> {
+    let is_checked = inventory.k3s.enabled.on() && inventory.has_built_in("job");
+    let jobs = inventory.enabled_tables("job").into_iter().filter(|_| is_checked);
+    let problem = |job: DeclaredTable<'_>| {
+        inventory
+            .problem(CODE, &job.path_of("schedule"), "a Kubernetes CronJob cannot express this schedule")
+            .help("omit seconds, years, time zones and `~`, and set either weekdays or days of the month")
+    };
+    let is_invalid = |schedule: &str| !schedule.is_empty() && cron_schedule(schedule).is_none();
+    jobs.filter(|job| is_invalid(job.text("schedule"))).map(problem).collect()
 }

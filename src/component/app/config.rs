@@ -1,4 +1,5 @@
-//! The applications that run as Docker containers, with their nodes and ports.
+//! The applications that run as Docker containers, with their nodes and ports, and the schedules of
+//! jobs on Kubernetes.
 
 use serde_json::{Value as Json, json};
 
@@ -51,5 +52,86 @@ impl<'t> DockerApp<'t> {
         variables["nodes"] =
             nodes.map(|host| json!({ "name": host.name, "address": host.address })).collect();
         variables
+    }
+}
+
+/// Returns the tables of the applications that the Kubernetes ingress serves.
+pub(crate) fn ingress_apps(tables: &Tables) -> Json {
+    let is_served = tables.ingress.enabled.on() && tables.has_built_in("app");
+    let apps =
+        tables.enabled_tables("app").into_iter().filter(|app| is_served && app.values["worker"] != true);
+    apps.map(|app| app.values.clone()).collect()
+}
+
+/// Returns the tables of the jobs on Kubernetes, each with its schedule in cron syntax.
+pub(crate) fn cron_jobs(tables: &Tables) -> Json {
+    let is_cron = tables.k3s.enabled.on() && tables.has_built_in("job");
+    let convert = |job: DeclaredTable<'_>| {
+        let mut values = job.values.clone();
+        values["schedule"] = json!(cron_schedule(job.text("schedule")));
+        values
+    };
+    tables.enabled_tables("job").into_iter().filter(|_| is_cron).map(convert).collect()
+}
+
+/// Converts a valid systemd calendar event to the schedule of a `CronJob`, if one is equivalent.
+pub(crate) fn cron_schedule(calendar: &str) -> Option<String> {
+    let calendar = match calendar {
+        "minutely" => "*:*",
+        "hourly" => "*:00",
+        "daily" => "00:00",
+        "weekly" => "Mon",
+        "monthly" => "*-01",
+        "quarterly" => "1,4,7,10-01",
+        "semiannually" => "1,7-01",
+        "yearly" | "annually" => "01-01",
+        other => other,
+    };
+    let mut words = calendar.split_ascii_whitespace().peekable();
+    let weekdays = words.next_if(|word| word.starts_with(char::is_alphabetic));
+    let date = words.next_if(|word| !word.contains(':')).unwrap_or("*-*");
+    let time = words.next().unwrap_or("00:00");
+    let (["*", month, day] | [month, day]) = date.split('-').collect::<Vec<_>>()[..] else { return None };
+    let ([hour, minute, "0" | "00"] | [hour, minute]) = time.split(':').collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    // With both a weekday and a day, systemd requires both to match, and cron either.
+    if words.next().is_some() || date.contains('~') || (weekdays.is_some() && day != "*") {
+        return None;
+    }
+    let weekdays = weekdays.map_or(Some("*".to_owned()), cron_weekdays)?;
+    Some(format!("{minute} {hour} {day} {month} {weekdays}").replace("..", "-"))
+}
+
+/// Expands ranges into a list, because a week ends with Sunday in systemd and starts with it in cron.
+fn cron_weekdays(text: &str) -> Option<String> {
+    const DAYS: [&str; 7] = ["MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"];
+    let position = |day: &str| DAYS.iter().position(|name| day.to_ascii_uppercase().starts_with(name));
+    let mut days = Vec::new();
+    for part in text.split(',') {
+        let (first, last) = part.split_once("..").or_else(|| part.split_once('-')).unwrap_or((part, part));
+        days.extend_from_slice(DAYS.get(position(first)?..=position(last)?)?);
+    }
+    Some(days.join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calendar_events_convert_to_cron_only_if_the_meaning_is_the_same() {
+        for (calendar, cron) in [
+            ("03:30", "30 03 * * *"),
+            ("*:0/15", "0/15 * * * *"),
+            ("weekly", "00 00 * * MON"),
+            ("quarterly", "00 00 01 1,4,7,10 *"),
+            ("Fri..Sunday *-*-* 8..17:00:00", "00 8-17 * * FRI,SAT,SUN"),
+        ] {
+            assert_eq!(cron_schedule(calendar).as_deref(), Some(cron));
+        }
+        for calendar in ["*:*:30", "2030-01-01", "Mon *-*-01", "*-02~01", "03:30 UTC", "*-*-01 UTC"] {
+            assert_eq!(cron_schedule(calendar), None, "{calendar}");
+        }
     }
 }
