@@ -108,8 +108,10 @@ class Project:
         """Returns the state of the other node, and first sends it `archive`."""
         peer, context = self.settings["peer"], tls_context(ssl.Purpose.SERVER_AUTH)
         upload = {"archive": archive.name, "size": archive.stat().st_size} if archive else {}
-        with socket.create_connection((peer, PORT), 5) as plain, context.wrap_socket(plain, server_hostname=peer) as tls:
-            tls.settimeout(300 if archive else 20)
+        plain = socket.create_connection((peer, PORT), 5)
+        # A busy node must not be mistaken for one that is down.
+        plain.settimeout(300 if archive else 60)
+        with context.wrap_socket(plain, server_hostname=peer) as tls:
             tls.sendall(json.dumps({"project": self.name, **upload}).encode() + b"\n")
             if archive:
                 with archive.open("rb") as file:

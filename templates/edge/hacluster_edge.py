@@ -72,7 +72,10 @@ def served_certificate(name: str) -> bytes | None:
     # The caller compares the certificate itself, so the chain is not verified.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    with socket.create_connection(("127.0.0.1", 443), 3) as plain, context.wrap_socket(plain, server_hostname=name) as tls:
+    with (
+        socket.create_connection(("127.0.0.1", 443), 3) as plain,
+        context.wrap_socket(plain, server_hostname=name) as tls,
+    ):
         return tls.getpeercert(binary_form=True)
 
 

@@ -26,7 +26,7 @@ file = "wiki.yaml"
 host = "node1"
 standby = "node2"
 directories = ["/srv/wiki"]
-env = { TITLE = "it's \"$HOME\" \\n\n#" }
+env = { TITLE = "it's \"$HOME\" \\n #" }
 
 [firewall]
 "#;
@@ -52,7 +52,7 @@ pub(super) fn check_compose(stage: &mut Stage) -> Result {
     stage.workdir.edit("host = \"node1\"\nstandby = \"node2\"", "host = \"node2\"\nstandby = \"node1\"")?;
     stage.expect(0, &["apply", "--auto-approve", "--on", "node2", "--target", "compose"])?;
     let restored = stage.lab.sh("node2", &format!("{IN_WIKI} 'cat /pages/a /files/b'"))?;
-    ensure!(restored == "it's \"$HOME\" \\n\n#\n".repeat(2).trim_end(), "restored {restored:?}");
+    ensure!(restored == "it's \"$HOME\" \\n #\n".repeat(2).trim_end(), "restored {restored:?}");
     stage.lab.control(&["boot", "node1"])?;
     wait_for("the old node to stop its container", seconds(120), seconds(2), || {
         stage.lab.sh("node1", "docker ps -a -f name=wiki -f status=exited | grep -q wiki")

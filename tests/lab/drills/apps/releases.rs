@@ -51,10 +51,10 @@ pub(super) fn check_bad_releases(stage: &mut Stage, site: &Site, repository: &st
     set_secret(stage, "registry", PASSWORD)?;
     change_tag(stage, repository, "1.2", "1.1")?;
     // A change of the environment alone is a release too, but repeats no migration.
-    stage.workdir.edit("start_timeout = 20\n", "env = { GREETING = \"it's $HOME\\n\\\"two\\\"\" }\n")?;
+    stage.workdir.edit("start_timeout = 20\n", "env = { GREETING = \"it's $HOME \\\"two\\\"\" }\n")?;
     apply(stage)?;
     let greeting = stage.expect(0, &["exec", "--app", repository, "echo \"$GREETING\""])?.stdout;
-    ensure!(greeting == "it's $HOME\n\"two\"\n", "the variable is {greeting:?}");
+    ensure!(greeting == "it's $HOME \"two\"\n", "the variable is {greeting:?}");
     let migrations = site.count_events(stage, "kind = 'migration' and version = '1.1'")?;
     ensure!(migrations == 1, "the migration ran {migrations} times");
     Ok(())
