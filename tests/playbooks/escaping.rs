@@ -107,6 +107,8 @@ fn full_inventory() -> Table {
     let more = "app.database = 'shop'\ndumps.offsite = true\nbackup.offsite = 'daily'";
     // Grant CREATE, because that privilege is valid for both databases and schemas.
     set_value(&mut document, "postgres.grant.privileges", &vec!["CREATE"].into());
+    set_value(&mut document, "app.name", &"store".into());
+    set_value(&mut document, "job.app", &"store".into());
     set_value(&mut document, "receiver.username", &"ops".into());
     set_value(&mut document, "receiver.password", &"secret://smtp".into());
     set_value(&mut document, "monitoring.heartbeat_url", &"secret://heartbeat".into());
