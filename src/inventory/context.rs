@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::dns_records::dns_records;
-use super::host::{Host, hosts};
+use super::host::Host;
 use super::memory::reservations;
 use super::ports::{ports, reach};
 use super::quorum::Votes;
@@ -20,17 +20,16 @@ use crate::registry::config::{DockerApp, NodeSizing, Route, Server};
 use crate::registry::config::{cron_jobs, image_digests, ingress_apps};
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
-pub(super) fn context(tables: &Tables) -> Value {
-    let hosts = hosts(tables);
+pub(super) fn context(tables: &Tables, hosts: &[Host]) -> Value {
     let mut context = match to_json(tables) {
         Value::Object(map) => map,
         _ => Map::new(),
     };
-    context.insert("computed".to_owned(), computed(tables, &hosts));
+    context.insert("computed".to_owned(), computed(tables, hosts));
     let reservations = reservations(tables);
     context.insert(
         "hosts".to_owned(),
-        hosts.iter().map(|host| host_variables(tables, host, &hosts, &reservations)).collect(),
+        hosts.iter().map(|host| host_variables(tables, host, hosts, &reservations)).collect(),
     );
     Value::Object(context)
 }

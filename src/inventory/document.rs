@@ -4,7 +4,7 @@
 //! deprecated keys, typed reading and validation. Errors that only follow from an earlier error are suppressed.
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -209,8 +209,14 @@ fn model(
 ) -> (Option<Inventory>, Vec<Problem>) {
     let mut reader = Reader::new(source, catalog.schema());
     let tables = Tables::read(document, catalog, &mut reader);
-    let read =
-        Inventory { tables, spans: reader.spans, source: Arc::clone(source), warnings: Vec::new(), legacy };
+    let read = Inventory {
+        tables,
+        spans: reader.spans,
+        source: Arc::clone(source),
+        warnings: Vec::new(),
+        legacy,
+        hosts: OnceLock::new(),
+    };
 
     let secrets: Vec<usize> = problems
         .iter()

@@ -1,7 +1,7 @@
 //! The `Inventory` type: the parsed tables and the source location of every value.
 
 use std::ops::{Deref, Range};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::alias::{Aliases, Rewrite};
 use crate::problem::{Problem, Severity};
@@ -25,6 +25,8 @@ pub struct Inventory {
     pub(super) source: Arc<Source>,
     pub(super) warnings: Vec<Problem>,
     pub(super) legacy: Legacy,
+    /// The cached result of [`Inventory::hosts`], which most checks need.
+    pub(super) hosts: OnceLock<Vec<Host>>,
 }
 
 impl Deref for Inventory {
@@ -80,7 +82,7 @@ impl Inventory {
     /// Returns all nodes with their roles: the `[[node]]` tables in file order, then the NAS, then the
     /// TrueNAS system that runs it.
     pub fn hosts(&self) -> Vec<Host> {
-        hosts(&self.tables)
+        self.hosts.get_or_init(|| hosts(&self.tables)).clone()
     }
 
     /// Returns the declared failure domains, the widest kind first.
@@ -97,7 +99,7 @@ impl Inventory {
 
     /// Returns the template context: every table with its defaults, plus `hosts` and `computed`.
     pub fn context(&self) -> serde_json::Value {
-        let mut context = context::context(&self.tables);
+        let mut context = context::context(&self.tables, &self.hosts());
         self.aliases().add_deprecated_variables(&mut context);
         self.legacy.add_removed_variables(&mut context);
         super::legacy::keep_former_preset_name(&mut context);
