@@ -54,6 +54,7 @@ fn errors_at_end_of_file_have_spans_inside_the_file() {
     }
 }
 
+/// The full tier tries every deletion, which takes ten minutes. Other runs try every seventh.
 #[test]
 fn deleting_any_character_is_handled() {
     let mut texts = Vec::new();
@@ -67,7 +68,8 @@ fn deleting_any_character_is_handled() {
         }
     }
     assert!(texts.len() >= 10_000, "{}", texts.len());
-    check_all(&texts, 9);
+    let step = if std::env::var("HACLUSTER_LAB").is_ok_and(|tier| tier == "full") { 1 } else { 7 };
+    check_all(&texts.into_iter().step_by(step).collect::<Vec<_>>(), 9);
 }
 
 #[test]
