@@ -3,7 +3,7 @@
 use super::releases::expect_failed_apply;
 use super::site::{Site, TSIG_SECRET, apply, set_secret, trust};
 use crate::command::{Result, ensure};
-use crate::lab::{address, seconds};
+use crate::lab::{address, repository_root, seconds};
 use crate::operator_dir::read;
 use crate::stage::Stage;
 use crate::test_certificate::TestCertificate;
@@ -37,6 +37,19 @@ pub(super) fn check_every_node_has_a_certificate(stage: &Stage, site: &Site) -> 
     ["node1", "node2"].into_iter().try_for_each(|node| {
         site.curl(stage, "/", &["--connect-to", &format!("::{}:", address(node))])?.ok().map(drop)
     })
+}
+
+/// Checks that the proxy exports each of its metrics that the alerts and the dashboard use.
+pub(super) fn check_metrics(stage: &Stage, proxy: &str) -> Result {
+    let exported = stage.lab.sh("node1", "curl -qfsS http://127.0.0.1:8405/metrics")?;
+    let playbooks = repository_root().join("playbooks");
+    let queries = read(&playbooks.join("edge-metrics.toml"))? + &read(&playbooks.join("dashboards.toml"))?;
+    let selectors = queries.split("{job=\"edge\"");
+    let names = selectors.filter_map(|before| before.rsplit([' ', '(']).next());
+    let names: Vec<&str> = names.filter(|name| name.starts_with(proxy)).collect();
+    let missing: Vec<_> = names.iter().filter(|name| !exported.contains(&format!("\n{name}{{"))).collect();
+    ensure!(names.len() > 4 && missing.is_empty(), "{proxy} does not export {missing:?} of {names:?}");
+    Ok(())
 }
 
 pub(super) fn check_routes_and_options(stage: &mut Stage, site: &Site) -> Result {

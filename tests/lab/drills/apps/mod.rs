@@ -95,6 +95,7 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
     site::supply_traefik(stage)?;
     let applied = first_apply(stage, site)?;
     edge::check_every_node_has_a_certificate(stage, site)?;
+    edge::check_metrics(stage, "traefik")?;
     run_guide_commands(stage)?;
     releases::check_job_runs_once(stage, site)?;
     let requests = site.without_failures(stage, |stage| {
@@ -119,6 +120,7 @@ fn app_platform(stage: &mut Stage) -> Result<String> {
     edge::use_lab_dns(stage)?;
     let applied = first_apply(stage, site)?;
     edge::check_every_node_has_a_certificate(stage, site)?;
+    edge::check_metrics(stage, "haproxy")?;
     edge::check_tls_versions_and_tiers(stage, site)?;
     let workers = site.count_events(stage, "kind = 'worker'")?;
     ensure!(workers == 2, "{workers} workers have started");
