@@ -171,7 +171,7 @@ fn invalid_declarations_are_refused() {
     });
     insta::assert_snapshot!(errors.join("\n"), @r#"
     cluster.toml:30:8: error[HAC-E244]: the external secret a has no source
-    cluster.toml:30:8: error[HAC-E244]: the external secret a has several sources
+    cluster.toml:32:11: error[HAC-E244]: the external secret a has several sources
     cluster.toml:31:9: error[HAC-E244]: the external secret a has no `field`
     cluster.toml:32:9: error[HAC-E244]: the external secret a has a `field`, which applies only to `vault`
     cluster.toml:31:11: error[HAC-E244]: the external secret a has an empty `command`

@@ -36,10 +36,10 @@ pub(crate) fn sources(inventory: &Inventory) -> Vec<Problem> {
         let path = format!("secrets.external[{index}]");
         // Count the keys as they are written, because a rejected value has its own error.
         let is_set = |key: &str| inventory.is_written(&format!("{path}.{key}"));
-        let sources = ["env", "command", "vault"].into_iter().filter(|key| is_set(key)).count();
-        let (key, fault, help) = match (sources, is_set("vault"), is_set("field")) {
+        let sources: Vec<_> = ["env", "command", "vault"].into_iter().filter(|key| is_set(key)).collect();
+        let (key, fault, help) = match (sources.len(), is_set("vault"), is_set("field")) {
             (0, ..) => ("name", "has no source", "add `env`, `command` or `vault`"),
-            (2.., ..) => ("name", "has several sources", "keep only one of `env`, `command` and `vault`"),
+            (2.., ..) => (sources[1], "has several sources", "keep only one of `env`, `command` and `vault`"),
             (_, true, false) => ("vault", "has no `field`", "add a line such as field = \"value\""),
             (_, false, true) => ("field", "has a `field`, which applies only to `vault`", "remove the line"),
             _ if is_set("command") && secret.command.is_empty() => {
