@@ -83,7 +83,8 @@ fn leaf_keys() -> Vec<(String, Accepts)> {
     let keys = schema.tables().flat_map(|(table, keys)| keys.iter().map(move |key| (table, key)));
     let keys =
         keys.map(|(table, key)| (format!("{table}.{}", key.name).trim_matches('.').to_owned(), key.accepts));
-    keys.filter(|(path, _)| schema.keys(path).is_empty()).collect()
+    // No other key is read if `cluster.extends` does not name a file.
+    keys.filter(|(path, _)| schema.keys(path).is_empty() && path != "cluster.extends").collect()
 }
 
 fn errors(document: &Table) -> Vec<Problem> {
@@ -214,6 +215,11 @@ fn accepted_value(
     Some((accepts(&tagged)?, tagged))
 }
 
+/// Returns false if `text` would end the host name of a URL, or add a password, which is always refused.
+fn fits_into_url(text: &str) -> bool {
+    !text.contains('/') && !text.split_once(':').is_some_and(|(_, rest)| rest.contains('@'))
+}
+
 /// Puts a test value with a unique tag into each key that accepts one. Returns the key and the
 /// value for each tag.
 fn fill_keys(document: &mut Table, random: &mut StdRng) -> BTreeMap<String, (String, String)> {
@@ -222,8 +228,7 @@ fn fill_keys(document: &mut Table, random: &mut StdRng) -> BTreeMap<String, (Str
         for shape in SHAPES {
             let tag = format!("zq{:03}", sent.len());
             let candidates = SAMPLES.into_iter().filter_map(|sample| {
-                // Do not insert a slash into a URL sample, because the slash would end the host name.
-                let fits = |tagged: &str| !(sample.starts_with("http") && tagged.contains('/'));
+                let fits = |tagged: &str| !sample.starts_with("http") || fits_into_url(tagged);
                 let value = |tagged: &str| fits(tagged).then(|| shape(&sample.replace("{}", tagged)));
                 accepted_value(
                     |tagged| value(tagged).filter(|value| accepts(&value.to_string())),

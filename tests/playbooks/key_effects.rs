@@ -19,6 +19,7 @@ packages = { versions = { chrony = "4.6" } }
 pgbouncer = { enabled = true }
 haproxy = { enabled = true }
 docker = { enabled = true }
+secrets = { external = [{ name = "outside", env = "OUTSIDE" }] }
 compose = { enabled = true, file = "metallb/pool.yaml.j2" }
 kamal = { enabled = true, hosts = ["node3"], authorized_keys = ["ssh-ed25519 AAAA"] }
 job = { enabled = true, command = ["cleanup"] }
@@ -227,13 +228,14 @@ const SECRET_NAMES: [&str; 16] = [
     "other",
 ];
 
-fn is_about_monitoring(table: &str) -> bool {
+fn is_about_monitoring(path: &str) -> bool {
+    let table = path.trim_start_matches('.').split('.').next().unwrap();
     MONITORING_TABLES.parse::<Table>().unwrap().contains_key(table)
 }
 
 #[test]
 fn every_key_has_an_effect() {
-    assert!(check_keys(&unmonitored_inventory(), |table| !is_about_monitoring(table)) > 90);
+    assert!(check_keys(&unmonitored_inventory(), |path| !is_about_monitoring(path)) > 90);
 }
 
 #[test]
@@ -241,7 +243,7 @@ fn every_monitoring_key_has_an_effect() {
     assert!(check_keys(&base_inventory(), is_about_monitoring) > 20);
 }
 
-/// Asserts that each key of the selected tables has an effect on `base`. Returns the number of keys.
+/// Asserts that each selected key has an effect on `base`. Returns the number of keys.
 fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
     // Generate these secrets once, because manifests and verifiers are derived from them.
@@ -252,7 +254,7 @@ fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     assert!(!before.differs_from(&cluster(), ""), "it is the same each time");
     let mut failures = String::new();
     let mut checked = 0;
-    for (table, path) in all_keys().into_iter().filter(|(table, _)| is_selected(table)) {
+    for (table, path) in all_keys().into_iter().filter(|(_, path)| is_selected(path)) {
         let is_exempt = EXEMPT_KEYS.iter().any(|(key, _)| *key == path);
         if is_exempt {
             continue;
