@@ -13,8 +13,8 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
     let typical = match key.name {
         "subnet" => "\"192.168.15.0/24\"",
         "gateway" => "\"192.168.15.1\"",
-        "address" | "runs_on" if table != "postgres.hba" => "\"192.168.15.101\"",
-        "database" | "ingress" | "kubernetes" if table == "vip" => "\"192.168.15.200\"",
+        "address" | "runs_on" | "dns_server" if table != "postgres.hba" => "\"192.168.15.101\"",
+        "database" | "edge" | "ingress" | "kubernetes" if table == "vip" => "\"192.168.15.200\"",
         "virtual_router_id" => "51",
         "failover_priority" => "100",
         "connection_limit" => "10",
@@ -34,7 +34,7 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         _ => "\"home\"",
     };
     // No short certificate is valid, so this example only shows the form.
-    if key.name == "ca_certificate" {
+    if ["ca_certificate", "acme_ca"].contains(&key.name) {
         return Some(r#""""-----BEGIN CERTIFICATE----- ...""""#.to_owned());
     }
     let is_accepted = |value: &String| (key.accepts)(value);
