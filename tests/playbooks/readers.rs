@@ -28,6 +28,12 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         _ if extension == "password" => vec![text.trim().to_owned()],
         "monitoring/redis.env.j2" => by_line(shell_words),
         "grafana/datasources.yaml.j2" => yaml(text).iter().map(|value| grafana_provisioning(value)).collect(),
+        // A ConfigMap holds Traefik's settings, which are YAML themselves.
+        "ingress/objects.yaml.j2" => {
+            let inner =
+                |value: String| if value.starts_with("# Managed") { yaml(&value) } else { vec![value] };
+            yaml(text).into_iter().flat_map(inner).collect()
+        }
         _ if ["yaml", "yml", "json"].contains(&extension) || template == "pihole/login.j2" => yaml(text),
         _ if template == "sh" || text.starts_with("#!/bin/") => by_line(shell_words),
         // Any other format is safe only for values without special characters.
