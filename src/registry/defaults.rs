@@ -84,6 +84,7 @@ fn resolve_edge(tables: &mut BuiltIn) {
     }
     if tables.cloudflare.enabled.on() && tables.ingress.hostnames.is_empty() {
         tables.ingress.hostnames.push(tables.cloudflare.hostname.clone());
+        tables.ingress.hostnames.extend(tables.cloudflare.additional_hostnames.iter().cloned());
     }
     if tables.firewall.ssh_from.is_empty() {
         tables.firewall.ssh_from.push(Cidr::new(Ipv4Addr::UNSPECIFIED, 0));

@@ -188,6 +188,23 @@ fn the_record_of_a_previous_hostname_is_deleted() {
 }
 
 #[test]
+fn additional_hostnames_are_checked_first_and_added_and_removed_individually() {
+    let mut api = CloudflareFixture::new(&[]);
+    let with = |names: &str| format!("{HOSTNAME}\nadditional_hostnames = [{names}]");
+    api.configure(&with("'a.b.ailakshya.in'"));
+    api.assert_refused("advanced_certificate");
+    assert_eq!(api.kubectl_log(), "");
+    for names in ["'shop.ailakshya.in', 'wiki.ailakshya.in'", "'wiki.ailakshya.in'"] {
+        api.configure(&with(names));
+        api.assert_converges();
+    }
+    api.server.stop();
+    let record = |name| format!("record CNAME {name}.ailakshya.in t1.cfargotunnel.com");
+    let expected = [record("app"), record("shop"), record("wiki"), "deleted shop.ailakshya.in".to_owned()];
+    assert_eq!([(); 5].map(|()| api.server.read_line())[1..], expected);
+}
+
+#[test]
 fn a_tunnel_that_another_cluster_runs_is_not_shared() {
     let api = CloudflareFixture::new(&[]);
     let forget_secret = || fs::remove_file(api.dir.path().join("kept")).unwrap();

@@ -17,7 +17,9 @@ table! {
         enabled: Switch;
         /// public host name of the application
         hostname: DnsName;
-        /// whether an Advanced Certificate at Cloudflare covers `hostname`; required two or more levels below the zone
+        /// further public host names, in any zones of the same account
+        additional_hostnames: Vec<DnsName>;
+        /// whether an Advanced Certificate at Cloudflare covers the host names; required two or more levels below the zone
         advanced_certificate: bool = false;
         /// cloudflared version
         version: Release = "2026.8.2".into();
