@@ -38,6 +38,13 @@ Issuer:
           items:
             additionalProperties: false
             properties:
+              http01:
+                required: [ingress]
+                additionalProperties: false
+                properties:
+                  ingress:
+                    additionalProperties: false
+                    properties: {ingressClassName: {type: string}, serviceType: {enum: [ClusterIP, NodePort]}}
               dns01:
                 required: [cloudflare]
                 additionalProperties: false

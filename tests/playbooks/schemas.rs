@@ -85,3 +85,14 @@ fn every_rendered_field_is_in_the_kubernetes_schema() {
         assert!(report.contains(&format!("'{wrong}' was unexpected")), "{report}");
     }
 }
+
+#[test]
+fn an_http_challenge_needs_no_dns_token() {
+    let text = include_str!("../../inventories/three-nodes.toml");
+    let text = text.replace("[ingress]\n", "[ingress]\ncertificate = \"http01\"\n");
+    let cluster = Cluster::from_inventory(inventory::parse("cluster.toml", text.as_bytes()).unwrap());
+    let objects = rendered_objects(&cluster);
+    assert!(objects.contains("- http01:") && !objects.contains("apiTokenSecretRef"), "{objects}");
+    let report = validate_objects(&objects);
+    assert!(report.ends_with("all known"), "{report}");
+}

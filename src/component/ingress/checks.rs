@@ -1,6 +1,5 @@
 //! Inventory rules for the ingress.
 
-use super::config::Certificate;
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
@@ -16,7 +15,7 @@ pub(crate) fn single_ingress_replica(inventory: &Inventory) -> Vec<Problem> {
 /// Warns if a public certificate is requested without any host names to issue it for.
 pub(crate) fn certificate_without_hostnames(inventory: &Inventory) -> Vec<Problem> {
     let ingress = &inventory.ingress;
-    let uses_public_ca = ingress.enabled.on() && ingress.certificate == Certificate::Dns01;
+    let uses_public_ca = ingress.enabled.on() && ingress.certificate.is_acme();
     if !uses_public_ca || !ingress.hostnames.is_empty() {
         return Vec::new();
     }

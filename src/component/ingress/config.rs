@@ -9,8 +9,15 @@ use crate::inventory::value::text::{DnsName, Email, Release, SecretName};
 
 choice! {
     /// The source of the ingress certificate.
-    Certificate: "\"dns01\", \"self-signed\" or \"provided\"" {
-        Dns01 = "dns01", SelfSigned = "self-signed", Provided = "provided",
+    Certificate: "\"dns01\", \"http01\", \"self-signed\" or \"provided\"" {
+        Dns01 = "dns01", Http01 = "http01", SelfSigned = "self-signed", Provided = "provided",
+    }
+}
+
+impl Certificate {
+    /// Returns whether cert-manager requests the certificate from a public CA.
+    pub fn is_acme(self) -> bool {
+        matches!(self, Self::Dns01 | Self::Http01)
     }
 }
 
@@ -19,7 +26,7 @@ table! {
     Ingress {
         /// enable the component; true if the table is present
         enabled: Switch;
-        /// host names to serve; defaults to `cloudflare.hostname`
+        /// host names to serve; defaults to those of `[cloudflare]`
         hostnames: Vec<DnsName>;
         /// source of the TLS certificate
         certificate: Certificate = Certificate::Dns01;

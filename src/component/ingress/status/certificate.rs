@@ -30,7 +30,7 @@ pub(super) struct CertificateExpiry {
 /// Returns whether cert-manager renews the ingress certificate. If the ingress has no hostnames,
 /// cert-manager has no certificate to renew.
 pub(super) fn is_managed_by_cert_manager(inventory: &Inventory) -> bool {
-    inventory.ingress.certificate == Certificate::Dns01 && !inventory.ingress.hostnames.is_empty()
+    inventory.ingress.certificate.is_acme() && !inventory.ingress.hostnames.is_empty()
 }
 
 impl CertificateExpiry {
@@ -38,10 +38,10 @@ impl CertificateExpiry {
     /// missing or unreadable certificates.
     pub(super) fn assess(cluster: &StatusContext<'_>) -> (Option<Self>, HealthFindings) {
         match cluster.inventory.ingress.certificate {
-            Certificate::Dns01 if is_managed_by_cert_manager(cluster.inventory) => {
+            Certificate::Dns01 | Certificate::Http01 if is_managed_by_cert_manager(cluster.inventory) => {
                 Self::from_cert_manager(cluster)
             }
-            Certificate::Dns01 => (None, HealthFindings::default()),
+            Certificate::Dns01 | Certificate::Http01 => (None, HealthFindings::default()),
             Certificate::SelfSigned => {
                 Self::from_files(cluster, "run `hacluster apply` to renew the certificate")
             }
