@@ -66,6 +66,13 @@ fn install_programs(stage: &Stage) -> Result<PathBuf> {
     Ok(PathBuf::from(installed.stdout.trim()))
 }
 
+/// Installs the container runtime of the K3s stand-in. Its playbook does that only in a cluster without Patroni.
+pub fn install_runtime(stage: &Stage, node: &str) -> Result {
+    let script = "systemctl mask containerd.service && apt-get -qq update && \
+        apt-get -qq install -y --no-install-recommends containerd runc containernetworking-plugins iptables";
+    stage.lab.try_sh(node, seconds(180), script)?.ok().map(drop)
+}
+
 /// Builds the K3s stand-in under two version numbers, and installs the programs that it runs.
 pub fn mock_servers(stage: &Stage) -> Result<Vec<Artifact>> {
     install_programs(stage)?;

@@ -94,5 +94,5 @@ fn an_http_challenge_needs_no_dns_token() {
     let objects = rendered_objects(&cluster);
     assert!(objects.contains("- http01:") && !objects.contains("apiTokenSecretRef"), "{objects}");
     let report = validate_objects(&objects);
-    assert!(report.ends_with("all known"), "{report}");
+    assert!(report.trim_end().ends_with("all known"), "{report}");
 }

@@ -1,11 +1,13 @@
 //! Drills that take the example inventories from an HTTPS request to the database.
 //!
 //! `site` adapts an example to the lab, `releases` checks good and bad releases under load, `faults` cuts the
-//! power of nodes, `edge` checks routes and certificates, and `deploy_tools` checks Compose and Kamal.
+//! power of nodes, `edge` checks routes and certificates, `deploy_tools` checks Compose and Kamal, and
+//! `kubernetes` has the drill of the example with K3s.
 
 mod deploy_tools;
 mod edge;
 mod faults;
+mod kubernetes;
 mod releases;
 mod site;
 
@@ -34,6 +36,15 @@ pub const DRILLS: &[Drill] = &[
         expected: "app-platform.toml serves HTTPS through HAProxy: no failed request in a release, < 10 s without the active edge, and a lost application node fails only requests in flight",
         run: app_platform,
     },
+    Drill {
+        name: "apps-kubernetes",
+        cases: &[],
+        tier: Tier::Pods,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
+        expected: "three-nodes.toml serves HTTPS from pods: no failed request in a release or a failed migration, and a power cut needs no login",
+        run: kubernetes::three_nodes,
+    },
 ];
 
 const TWO_SERVERS: Site = Site {
@@ -58,9 +69,14 @@ const APP_PLATFORM: Site = Site {
     database: "platform",
 };
 
-/// Applies the example, and checks that a request writes to the database and that nothing is left to change.
 fn first_apply(stage: &mut Stage, site: &Site) -> Result<String> {
     let took = apply(stage)?.took.as_secs();
+    check_first_apply(stage, site)?;
+    Ok(format!("applied in {took} s"))
+}
+
+/// Checks that a request writes to the database and that nothing is left to change.
+fn check_first_apply(stage: &mut Stage, site: &Site) -> Result {
     let response = site.curl(stage, &site.database_page("write"), &[])?.ok()?.stdout;
     ensure!(response.starts_with("row "), "{response}");
     site.wait_for_page(stage, &site.database_page("read"), "t")?;
@@ -70,8 +86,7 @@ fn first_apply(stage: &mut Stage, site: &Site) -> Result<String> {
     }
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
-    faults::wait_until_healthy(stage)?;
-    Ok(format!("applied in {took} s"))
+    faults::wait_until_healthy(stage)
 }
 
 fn run_guide_commands(stage: &mut Stage) -> Result {

@@ -25,9 +25,6 @@ host = "node3"
 disable = ["servicelb", "traefik", "metrics-server", "local-storage"]
 "#;
 
-/// Installs the container runtime of the K3s stand-in.
-const INSTALL_RUNTIME: &str = "systemctl mask containerd.service && apt-get -qq update && \
-    apt-get -qq install -y --no-install-recommends containerd runc containernetworking-plugins iptables";
 const COUNT_OOM_KILLS: &str = "find /sys/fs/cgroup/memory -name memory.oom_control -exec cat {} + | awk '$1 == \"oom_kill\" { n += $2 } END { print n }'";
 /// Prints the process IDs of the services. A restart removes a service's cgroup and its count of OOM kills.
 const LIST_SERVICES: &str = "systemctl show -p MainPID patroni timescaledb redis-server k3s pgbouncer haproxy \
@@ -74,7 +71,7 @@ fn build_cluster(stage: &mut Stage) -> Result {
     let servers = kubernetes::servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &["docker.io/library/busybox:1.36"])?;
     if kubernetes::is_mock(&servers) {
-        stage.lab.try_sh("node1", seconds(180), INSTALL_RUNTIME)?.ok()?;
+        kubernetes::install_runtime(stage, "node1")?;
     }
     write_inventory(stage, &format!("{FULL_STACK}version = \"{}\"\n", servers[0].version))?;
     stage.workdir.edit("\"node2\"", "\"node2\"\nroles = [\"-k3s\"]")?;

@@ -1,0 +1,56 @@
+//! The drill of `three-nodes.toml`, whose application runs on Kubernetes. K3s and MetalLB are stand-ins.
+
+use super::releases::{change_tag, check_release, expect_failed_apply};
+use super::site::{Site, apply, trust};
+use super::{check_first_apply, faults};
+use crate::command::{Result, ensure};
+use crate::lab::NODES;
+use crate::stage::Stage;
+use crate::{kubernetes, metallb, private_registry};
+
+const THREE_NODES: Site = Site {
+    file: "three-nodes.toml",
+    network: "192.168.30",
+    node_names: NODES,
+    owner: "moltbook",
+    repositories: "api",
+    host_name: "api.moltbook.example",
+    prefix: "",
+    database: "moltbook",
+};
+
+fn prepare(stage: &mut Stage) -> Result {
+    stage.lab.control(&["memory", "2560"])?;
+    let servers = kubernetes::mock_servers(stage)?;
+    kubernetes::write_playbook(stage, &servers, &[])?;
+    kubernetes::bundle_lab_images(stage, &[("docker.io/library/traefik:v3.7.1", "traefik.tar")])?;
+    metallb::install_stand_in(stage)?;
+    THREE_NODES.prepare(stage)?;
+    NODES.into_iter().try_for_each(|node| kubernetes::install_runtime(stage, node))?;
+    stage.workdir.edit("[k3s]\n", &format!("[k3s]\nversion = \"{}\"\n", servers[0].version))?;
+    stage.workdir.edit("[ingress]\n", "[ingress]\ncertificate = \"self-signed\"\nversion = \"v3.7.1\"\n")?;
+    private_registry::add_to_inventory(stage)
+}
+
+pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
+    let site = &THREE_NODES;
+    prepare(stage)?;
+    let took = apply(stage)?.took.as_secs();
+    trust(stage, &stage.lab.sh("node1", "cat /etc/hacluster/pki/ca.crt")?)?;
+    site.wait_for_page(stage, "/", "1.0")?;
+    check_first_apply(stage, site)?;
+    let headers = site.curl(stage, "/", &["-i", "-H", "Origin: https://www.moltbook.example"])?.ok()?.stdout;
+    let headers = headers.to_lowercase();
+    ensure!(headers.contains("strict-transport-security") && headers.contains("allow-origin"), "{headers}");
+    let requests = site.without_failures(stage, |stage| {
+        check_release(stage, site, "api")?;
+        change_tag(stage, "api", "1.1", "bad-migration")?;
+        expect_failed_apply(stage, &["already exists", "nothing was released"])?;
+        change_tag(stage, "api", "bad-migration", "1.1")
+    })?;
+    site.wait_for_page(stage, "/", "1.1")?;
+    apply(stage)?;
+    let recovery = faults::cut_all_power(stage, site)?;
+    stage.expect_converged()?;
+    Ok(format!("applied in {took} s; 0 of {requests} requests failed in releases; power cut: {recovery} s"))
+}
