@@ -59,7 +59,9 @@ pub(super) fn check_routes_and_options(stage: &mut Stage, site: &Site) -> Result
         apply(stage)?;
         stage.workdir.edit(".50:8000", ".50:8001")?;
         expect_failed_apply(stage, &["none of its new upstreams is healthy"])?;
-        stage.workdir.edit(".50:8001", ".50:8000")
+        stage.workdir.edit(".50:8001", ".50:8000")?;
+        // The refused change has left a reload pending.
+        apply(stage).map(drop)
     })?;
     let headers = |path| {
         Ok::<_, String>(
