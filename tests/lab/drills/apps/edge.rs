@@ -81,7 +81,9 @@ pub(super) fn check_routes_and_options(stage: &mut Stage, site: &Site) -> Result
 
 /// Checks that routes which Traefik has dropped are drift, and that `apply` loads them again.
 fn check_lost_routes_are_repaired(stage: &mut Stage, site: &Site) -> Result {
-    stage.lab.sh("node2", "echo 'http: {}' >/run/hacluster-edge/traefik/routes.yml; sleep 2")?;
+    // Traefik would reject an empty file and keep its routes.
+    let no_routes = "{http: {middlewares: {other: {retry: {attempts: 1}}}}}";
+    stage.lab.sh("node2", &format!("echo '{no_routes}' >/run/hacluster-edge/traefik/routes.yml; sleep 3"))?;
     stage.expect(2, &["drift-check"])?;
     apply(stage)?;
     check_every_node_has_a_certificate(stage, site)
