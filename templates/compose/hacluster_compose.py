@@ -133,7 +133,7 @@ class Project:
             self.keep(self.state / "partial", name)
 
     def belongs_to_peer(self) -> bool:
-        """Returns whether the other node runs the project, or was told to more recently than this node."""
+        """Returns whether the other node runs the project, or was made active more recently than this node."""
         try:
             peer = self.query_peer()
         except OSError:
