@@ -183,6 +183,7 @@ impl Stage {
             self.lab.down()?;
             self.lab.up()?;
         } else if self.host_state != HostState::Fresh {
+            self.lab.control(&["latency", "off"])?;
             self.lab.control(&[&["reset"][..], &HOSTS].concat())?;
         }
         // A new cluster gets new secrets. An old CA would also work with new hosts, but a ledger
