@@ -184,6 +184,7 @@ impl Stage {
             self.lab.up()?;
         } else if self.host_state != HostState::Fresh {
             self.lab.control(&["latency", "off"])?;
+            self.lab.control(&["isolate", "off"])?;
             self.lab.control(&[&["reset"][..], &HOSTS].concat())?;
         }
         // A new cluster gets new secrets. An old CA would also work with new hosts, but a ledger

@@ -18,16 +18,6 @@ remove_latency() {
 has_ended() { [[ -z $(process_mark "$1") ]]; }
 has_packet_queue() { inside grep -qs . /proc/net/netfilter/nfnetlink_queue; }
 
-# site_addresses HOST|ADDRESS[,...]: prints the comma-separated addresses of one site.
-site_addresses() {
-    local member addresses=() IFS=,
-    for member in $1; do
-        [[ $member =~ ^[0-9./]+$ ]] || known "$member"
-        addresses+=("${ADDRESS[$member]:-$member}")
-    done
-    say "${addresses[*]}"
-}
-
 exec_packet_delay() {
     close_inherited
     exec setsid "${INSIDE[@]}" python3 "$LAB/lib/delay_packets.py" "$1"

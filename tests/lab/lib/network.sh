@@ -44,3 +44,30 @@ pull_cables() {
     for host; do say "link set $(cable "$host") down"; done |
         inside ip -force -batch - 2>/dev/null || true
 }
+
+# site_addresses HOST|ADDRESS[,...]: prints the comma-separated addresses of one site.
+site_addresses() {
+    local member addresses=() IFS=,
+    for member in $1; do
+        [[ $member =~ ^[0-9./]+$ ]] || known "$member"
+        addresses+=("${ADDRESS[$member]:-$member}")
+    done
+    say "${addresses[*]}"
+}
+
+# isolate_site SITE|off: drops all packets between a site and the other hosts.
+isolate_site() {
+    local site
+    inside nft 'add table bridge isolation; delete table bridge isolation'
+    [[ ${1:?lab isolate SITE|off} != off ]] || return 0
+    site=$(site_addresses "$1")
+    inside nft -f - <<END
+table bridge isolation {
+    chain forward {
+        type filter hook forward priority 0
+        ip saddr { $site } ip daddr != { $site } drop
+        ip daddr { $site } ip saddr != { $site } drop
+    }
+}
+END
+}
