@@ -1,4 +1,4 @@
-//! Reads the systemd journal of one node in pages, and reconnects after an error.
+//! Reads the systemd journal or the pod logs of one node in pages, and reconnects after an error.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -13,9 +13,15 @@ use crate::transport::{OUTPUT_LIMIT, ProbeScript, Prober, SshTarget};
 const PAGE_BYTES: usize = OUTPUT_LIMIT / 4;
 const PAGE_TIMEOUT: Duration = Duration::from_mins(1);
 
+pub(super) enum LogSource {
+    /// The journal of these units. An empty set selects the whole journal.
+    Units(BTreeSet<String>),
+    /// The output of the pods in these namespaces.
+    Pods(BTreeSet<String>),
+}
+
 pub(super) struct JournalFilter {
-    /// The units to read. An empty set selects the whole journal.
-    pub units: BTreeSet<String>,
+    pub source: LogSource,
     pub since: Option<Timestamp>,
     pub until: Option<Timestamp>,
     /// The number of existing entries to read, counted from the end.
@@ -23,18 +29,26 @@ pub(super) struct JournalFilter {
 }
 
 impl JournalFilter {
-    /// Returns the journalctl command that prints the matching entries, starting with the one at `cursor`.
+    /// Returns the command that prints the matching entries, starting with the one at `cursor`.
     fn command(&self, cursor: Option<&str>) -> String {
         let time_flag = |name: &str, time: Timestamp| {
             format!("--{name}={}", time.max(Timestamp::UNIX_EPOCH).strftime("@%s.%6f"))
         };
-        let mut flags: Vec<String> = self.units.iter().map(|unit| format!("--unit={unit}")).collect();
+        let (program, selector, names) = match &self.source {
+            LogSource::Units(units) => {
+                (format!("journalctl --quiet --all --output=json --output-fields={FIELDS}"), "unit", units)
+            }
+            LogSource::Pods(names) => {
+                (words(["python3", "-IBc", include_str!("pod_logs.py")]), "namespace", names)
+            }
+        };
+        let mut flags: Vec<String> = names.iter().map(|name| format!("--{selector}={name}")).collect();
         // journalctl accepts only one of --cursor and --since.
         let since = self.since.map(|time| time_flag("since", time));
         flags.extend(cursor.map(|cursor| format!("--cursor={cursor}")).or(since));
         flags.extend(self.until.map(|time| time_flag("until", time)));
         let flags = words(flags.iter().map(String::as_str));
-        format!("journalctl --quiet --all --output=json --output-fields={FIELDS} {flags}")
+        format!("{program} {flags}")
     }
 }
 
@@ -107,5 +121,42 @@ impl JournalReader {
             return Err(output.redacted_error_text());
         }
         Ok(output.stdout_text().into_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn the_logs_of_a_namespace_are_merged_and_resume_at_the_cursor() {
+        let directory = tempfile::tempdir().unwrap();
+        for (pod, text) in [
+            (
+                "web_a_1",
+                "2026-01-01T01:00:01.123456789+01:00 stdout F one\n\0\n2026-01-01T00:00:03Z stderr F three\n",
+            ),
+            ("web_b_2", "2026-01-01T00:00:02.5Z stdout F two words\n2026-01-01T00:00:04Z stdout F unfinis"),
+            ("web-2_c_3", "2026-01-01T00:00:02Z stdout F other\n"),
+        ] {
+            let container = directory.path().join(pod).join("main");
+            fs::create_dir_all(&container).unwrap();
+            fs::write(container.join("0.log"), text).unwrap();
+        }
+        let source = LogSource::Pods(["web".to_owned()].into());
+        let filter = JournalFilter { source, since: None, until: None, lines: None };
+        let read = |cursor: Option<&str>| -> (Vec<String>, Vec<String>) {
+            let script = format!("{} --directory {}", filter.command(cursor), directory.path().display());
+            let text =
+                String::from_utf8(Command::new("sh").args(["-c", &script]).output().unwrap().stdout).unwrap();
+            let entries = text.lines().map(|line| LogEntry::parse("node1", line).unwrap());
+            entries.map(|entry| (format!("{}: {}", entry.unit, entry.message), entry.cursor)).unzip()
+        };
+        let (lines, cursors) = read(None);
+        assert_eq!(lines, ["a: one", "b: two words", "a: three"]);
+        assert_eq!(read(Some(&cursors[1])).0, lines[1..]);
     }
 }

@@ -50,18 +50,19 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &LogsArgs) -> Result<Exit, F
     let lines = args.lines.or(since.is_none().then_some(DEFAULT_LINES));
     let selection =
         Selection::new(Selector { on: args.on.clone(), ..Selector::default() }, &workspace.hosts)?;
-    let mut units = units::units_by_host(&workspace, &args.components)?;
-    units.retain(|host, _| selection.includes_host(host));
-    let names: Vec<&str> = units.keys().copied().collect();
+    let mut sources = units::log_sources(&workspace, &args.components)?;
+    sources.retain(|(host, _)| selection.includes_host(host));
+    let names: Vec<&str> = sources.iter().map(|(host, _)| *host).collect();
     let host_width = names.iter().map(|name| name.len()).max();
     let host_width =
         host_width.ok_or_else(|| usage("none of the selected nodes runs these components".to_owned()))?;
     let timeline = Timeline { ui, workspace: &workspace, zone, host_width };
     block_on(async {
-        let mut readers = Vec::new();
-        for target in connect::ssh_targets(&workspace, &names, &connect::load_keyring(&workspace).await?) {
-            let units = units.remove(target.name.as_str()).unwrap_or_default();
-            readers.push(JournalReader::new(target, JournalFilter { units, since, until, lines }));
+        let (mut readers, keyring) = (Vec::new(), connect::load_keyring(&workspace).await?);
+        for (host, source) in sources {
+            let filter = JournalFilter { source, since, until, lines };
+            let target = connect::ssh_targets(&workspace, &[host], &keyring).pop();
+            readers.extend(target.map(|target| JournalReader::new(target, filter)));
         }
         timeline.print_existing(&mut readers, lines).await?;
         if args.follow {

@@ -1,7 +1,8 @@
-//! Finds the systemd units of components in the playbooks, including the user's own playbooks.
+//! Finds the systemd units and pods of components in the playbooks, including the user's own playbooks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::journal_reader::LogSource;
 use crate::error::{Failure, Reason};
 use crate::expand::Resource;
 use crate::pipeline::snapshot::managed_host_names;
@@ -13,8 +14,30 @@ const SYSTEM: &str = "system";
 /// The component that is hidden by default, because hacluster's own logins would fill the output.
 const SSHD: &str = "sshd";
 
+/// Returns the logs that belong to `components`, each with its host.
+pub(super) fn log_sources<'a>(
+    workspace: &'a Workspace,
+    components: &[String],
+) -> Result<Vec<(&'a str, LogSource)>, Failure> {
+    let units = units_by_host(workspace, components)?.into_iter();
+    let mut sources: Vec<_> = units.map(|(host, units)| (host, LogSource::Units(units))).collect();
+    let wanted = pod_components(workspace).into_iter().filter(|(name, _)| components.contains(name));
+    let namespaces: BTreeSet<String> = wanted.map(|(_, namespace)| namespace.to_owned()).collect();
+    let nodes = workspace.hosts.iter().filter(|host| host.has("k3s_node") && !namespaces.is_empty());
+    sources.extend(nodes.map(|host| (host.name.as_str(), LogSource::Pods(namespaces.clone()))));
+    Ok(sources)
+}
+
+/// Returns the component names that select applications on Kubernetes, each with a namespace.
+fn pod_components(workspace: &Workspace) -> Vec<(String, &str)> {
+    let inventory = &workspace.inventory;
+    let has_pods = inventory.k3s.enabled.on() && inventory.has_built_in("app");
+    let names = inventory.enabled_tables("app").into_iter().filter(|_| has_pods).map(|app| app.text("name"));
+    names.flat_map(|name| [("app".to_owned(), name), (format!("app-{name}"), name)]).collect()
+}
+
 /// Returns the units of `components` on each host that has any. An empty set means the whole journal.
-pub(super) fn units_by_host<'a>(
+fn units_by_host<'a>(
     workspace: &'a Workspace,
     components: &[String],
 ) -> Result<BTreeMap<&'a str, BTreeSet<String>>, Failure> {
@@ -24,7 +47,10 @@ pub(super) fn units_by_host<'a>(
         units.extend(application_of(resource, &unit).map(|name| (name, host, unit.clone())));
         units.push((canonical_name(&resource.playbook).to_owned(), host, unit));
     }
-    let known: BTreeSet<&str> = units.iter().map(|(component, ..)| &**component).chain([SYSTEM]).collect();
+    let pods = pod_components(workspace);
+    let mut known: BTreeSet<&str> =
+        units.iter().map(|(component, ..)| &**component).chain([SYSTEM]).collect();
+    known.extend(pods.iter().map(|(component, _)| &**component));
     let wanted: Vec<&str> = components.iter().map(|name| canonical_name(name)).collect();
     if let Some(unknown) = wanted.iter().find(|name| !known.contains(**name)) {
         let failure =

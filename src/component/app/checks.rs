@@ -17,7 +17,7 @@ const KUBERNETES_ONLY: &[&str] = &[
     "network_policy",
     "cluster_env",
 ];
-const DOCKER_ONLY: &[&str] = &["hosts", "node_port", "path", "registry_username", "start_timeout"];
+const DOCKER_ONLY: &[&str] = &["hosts", "node_port", "path", "registry_username"];
 
 /// Requires `[k3s]` with `[ingress]`, or `[docker]`.
 pub(crate) fn missing_runtime(inventory: &Inventory) -> Vec<Problem> {

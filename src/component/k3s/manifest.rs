@@ -40,6 +40,9 @@ pub struct Manifest {
     /// pods in either case.
     #[serde(default = "wait")]
     pub wait: bool,
+    /// Whether a failure restores the last version that was applied successfully.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rollback: bool,
     /// The rendered manifest, or `None` if it is read from `path`.
     #[serde(skip)]
     pub text: Option<Secret>,
@@ -216,7 +219,8 @@ impl ResourceKind for Manifest {
                 (format!("(umask 077; printf %s {text} >{copy})\n"), copy)
             }
         };
-        Script::new(format!("{FUNCTIONS}\n{prelude}hac_manifest {name} {digest} {file} {timeout}\n"))
+        let apply = if self.rollback { "hac_manifest_or_roll_back" } else { "hac_manifest" };
+        Script::new(format!("{FUNCTIONS}\n{prelude}{apply} {name} {digest} {file} {timeout}\n"))
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {

@@ -212,20 +212,23 @@ hac_rolled_out() {
         hac_left=$((hac_end - $(date +%s)))
         [ "$hac_left" -gt 0 ] || hac_left=1
         kubectl -n "$hac_space" rollout status "$hac_kind/$hac_object" --timeout="${hac_left}s" >/dev/null </dev/null && continue
-        echo "not all pods of $hac_kind $hac_object are ready after $1 s:" >&2
+        # The Deployment's own deadline can end the wait early.
+        hac_left=$((hac_end - $(date +%s)))
+        echo "not all pods of $hac_kind $hac_object are ready after $((hac_left > 0 ? $1 - hac_left : $1)) s:" >&2
         hac_kube -n "$hac_space" get pods -o jsonpath="$HAC_WAITING" </dev/null | grep ': .*[^ ]' | head -n 5 >&2
-        hac_last_words "$hac_space" >&2
+        hac_crash_log "$hac_space" >&2
         return 1
     done
 }
 
-# hac_last_words NAMESPACE: prints the last log lines of the first pod in CrashLoopBackOff.
-hac_last_words() {
-    hac_kube -n "$1" get pods -o jsonpath='{range .items[*]}{.metadata.name} {.status.containerStatuses[*].state.waiting.reason}{"\n"}{end}' </dev/null |
+# hac_crash_log NAMESPACE: prints the last log lines of the first pod of a workload that keeps exiting.
+hac_crash_log() {
+    hac_kube -n "$1" get pods --field-selector status.phase=Running \
+        -o jsonpath='{range .items[*]}{.metadata.name} {.status.containerStatuses[*].state.*.reason}{"\n"}{end}' </dev/null |
         while read -r hac_pod hac_reason; do
-            case $hac_reason in *CrashLoopBackOff*) ;; *) continue ;; esac
+            case $hac_reason in *CrashLoopBackOff* | *Error* | *OOMKilled*) ;; *) continue ;; esac
             echo "last log lines of pod $hac_pod:"
-            hac_kube -n "$1" logs "$hac_pod" --all-containers --previous --tail=3 </dev/null
+            hac_kube -n "$1" logs "$hac_pod" --all-containers --tail=3 </dev/null
             break
         done
 }
@@ -248,6 +251,27 @@ hac_manifest() {
     hac_write "$1" 'its pods were not ready yet' && {
         [ "$4" -eq 0 ] || printf '%s\n' "$hac_now" | hac_rolled_out "$4"
     } && hac_write "$1" "$2"
+}
+
+# hac_manifest_or_roll_back NAME DIGEST FILE SECONDS: like hac_manifest, but keeps a successful manifest in
+# a Secret, and applies that copy again after a failure.
+hac_manifest_or_roll_back() {
+    if hac_manifest "$@"; then
+        hac_kube -n kube-system create secret generic "hacluster-$1.previous" --dry-run=client -o yaml \
+            --from-literal=digest="$2" --from-file=manifest="$3" |
+            hac_kube apply --server-side --force-conflicts --field-manager=hacluster -f - >/dev/null
+        return
+    fi
+    hac_previous=$(hac_previous_value "$1" digest) && [ -n "$hac_previous" ] && [ "$hac_previous" != "$2" ] &&
+        (umask 077 && hac_previous_value "$1" manifest >"$HAC_TMP/previous") &&
+        hac_manifest "$1" "$hac_previous" "$HAC_TMP/previous" 0 &&
+        echo "rolled back to the previous version of $1" >&2
+    return 1
+}
+
+# hac_previous_value NAME KEY: prints one value from the copy of the last successful manifest.
+hac_previous_value() {
+    hac_kube -n kube-system get secret "hacluster-$1.previous" --ignore-not-found -o "go-template={{.data.$2 | base64decode}}"
 }
 
 # hac_write NAME DIGEST: records the current objects for the next run.
@@ -273,5 +297,5 @@ hac_delete() {
 hac_manifest_gone() {
     hac_was=$(hac_record "$1" owned) || return 1
     printf '%s\n' "$hac_was" | hac_named | hac_delete || return 1
-    hac_kube -n kube-system delete configmap --ignore-not-found "hacluster-$1"
+    hac_kube -n kube-system delete --ignore-not-found "secret/hacluster-$1.previous" "configmap/hacluster-$1"
 }
