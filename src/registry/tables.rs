@@ -123,6 +123,7 @@ pub(crate) fn distinctive_setting(name: &str) -> Option<&'static str> {
     match name {
         "app" => Some("image"),
         "compose" => Some("standby"),
+        "coolify" => Some("realtime_version"),
         "docker" => Some("registry_ca"),
         "edge" => Some("acme_server"),
         "job" => Some("app"),

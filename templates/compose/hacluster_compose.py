@@ -41,6 +41,10 @@ def run(*command: str | Path) -> str:
     return result.stdout
 
 
+def timestamp() -> str:
+    return time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+
+
 def tls_context(purpose: ssl.Purpose) -> ssl.SSLContext:
     context = ssl.create_default_context(purpose, cafile="/etc/hacluster/pki/ca.crt")
     context.load_cert_chain(CONFIG / "node.crt", CONFIG / "node.key")
@@ -158,20 +162,23 @@ class Project:
         newest = archives[-1]
         is_own = newest.name.endswith(f"_{self.settings['node']}.tar.gz")
         if not is_own and not (restored.exists() and restored.read_text() == newest.name):
-            self.replace_data(newest)
+            self.replace_data(newest, newest.name.partition("_")[0])
             restored.write_text(newest.name)
             run("sync")
 
-    def replace_data(self, archive: Path) -> None:
+    def replace_data(self, archive: Path, time_label: str) -> None:
         members = set(run("tar", "-tzf", archive).splitlines())
+        self.compose("create", "--no-recreate")
+        paths = [path for path in self.data_paths() if f"{path}/" in members]
+        if members and not paths:
+            raise Failure(f"{archive} contains no volume or directory of {self.name}")
         self.compose("stop")
-        self.compose("create")
         # An interrupted restore must not overwrite the copy of the previous data.
-        previous = self.state / f"before-{archive.name.partition('_')[0]}.tgz"
+        previous = self.state / f"before-{time_label}.tgz"
         if not previous.exists():
             self.pack(self.state / "partial")
             (self.state / "partial").replace(previous)
-        for path in [path for path in self.data_paths() if f"{path}/" in members]:
+        for path in paths:
             if Path("/", path).exists():
                 run("find", Path("/", path), "-xdev", "-mindepth", "1", "-delete")
             run("tar", "-xzf", archive, "--numeric-owner", "--xattrs", "--xattrs-include=*", "-C", "/", "--", path)
@@ -187,6 +194,16 @@ class Project:
             self.restore_if_due()
             self.compose("up", "--detach", "--remove-orphans", "--wait", f"--wait-timeout={HEALTH_SECONDS}")
             (self.state / "standby").unlink(missing_ok=True)
+
+    def restore(self, archive: str) -> None:
+        """Replaces the project's data with any archive, and starts the project again."""
+        if not self.settings["is_active"]:
+            raise Failure(f"this node is the standby of {self.name}; restore on {self.settings['peer']}")
+        with self.lock():
+            self.replace_data(Path(archive).resolve(), timestamp())
+            # A backup that came from the other node must not replace this data at the next start.
+            (self.state / "restored").write_text("".join(newest.name for newest in self.archives()[-1:]))
+        self.up()
 
     def down(self) -> None:
         with self.lock():
@@ -217,7 +234,7 @@ class Project:
                 self.pack(self.state / "partial")
             finally:
                 self.compose("start")
-            name = f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}_{self.settings['node']}.tar.gz"
+            name = f"{timestamp()}_{self.settings['node']}.tar.gz"
             self.keep(self.state / "partial", name)
         if self.settings["peer"]:
             try:
@@ -249,7 +266,7 @@ def serve() -> None:
         tls.sendall(json.dumps(response).encode() + b"\n")
 
 
-COMMANDS = ["pull", "up", "down", "mark-standby", "is-healthy", "back-up"]
+COMMANDS = ["pull", "up", "down", "mark-standby", "is-healthy", "back-up", "restore"]
 
 if __name__ == "__main__":
     os.umask(0o077)

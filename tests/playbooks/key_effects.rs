@@ -20,7 +20,11 @@ pgbouncer = { enabled = true }
 haproxy = { enabled = true }
 docker = { enabled = true }
 secrets = { external = [{ name = "outside", env = "OUTSIDE" }] }
-compose = { enabled = true, file = "metallb/pool.yaml.j2" }
+compose = [
+  { name = "wiki", host = "node1", file = "metallb/pool.yaml.j2" },
+  { name = "coolify", host = "node1", file = "coolify/compose.yaml.j2", directories = ["/data/coolify/ssh"] },
+]
+coolify = { enabled = true }
 kamal = { enabled = true, hosts = ["node3"], authorized_keys = ["ssh-ed25519 AAAA"] }
 job = { enabled = true, command = ["cleanup"] }
 edge = { enabled = true }

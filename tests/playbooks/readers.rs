@@ -14,8 +14,8 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "redis/redis.conf.j2" | "cloudflare/login.j2" | "monitoring/client.curl.j2" => {
             by_line(backslash_words)
         }
-        "compose/env.j2" => by_line(dotenv),
-        "kamal/authorized_keys.j2" => by_line(|line| vec![line.to_owned()]),
+        "compose/env.j2" | "coolify/env.j2" => by_line(dotenv),
+        "kamal/authorized_keys.j2" | "coolify/authorized_keys.j2" => by_line(|line| vec![line.to_owned()]),
         // Parse each line twice, because Sentinel rewrites its configuration without quotes and reads it
         // again.
         "sentinel/sentinel.conf.j2" => by_line(|line| backslash_words(&backslash_words(line).join(" "))),
@@ -27,7 +27,9 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "backup/rclone.conf.j2" => by_line(|line| ini(&line.replace("%(type)s", "s3"))),
         _ if extension == "password" => vec![text.trim().to_owned()],
         "monitoring/redis.env.j2" => by_line(shell_words),
-        "grafana/datasources.yaml.j2" => yaml(text).iter().map(|value| grafana_provisioning(value)).collect(),
+        "grafana/datasources.yaml.j2" | "coolify/compose.yaml.j2" => {
+            yaml(text).iter().map(|value| expand_dollars(value)).collect()
+        }
         // A ConfigMap holds Traefik's settings, which are YAML themselves.
         "ingress/objects.yaml.j2" => {
             let inner =
@@ -90,7 +92,7 @@ fn yaml(text: &str) -> Vec<String> {
 }
 
 /// Reads `$$` as `$`. Any other `$` starts a variable.
-fn grafana_provisioning(value: &str) -> String {
+fn expand_dollars(value: &str) -> String {
     value.split("$$").map(|part| part.replace('$', &INTERPRETED.to_string())).collect::<Vec<_>>().join("$")
 }
 
