@@ -1,8 +1,9 @@
 //! Checks of the edge's certificates, routes and HTTP options, and of the firewall in front of the nodes.
 
+use super::operations::wait_for_series;
 use super::releases::expect_failed_apply;
 use super::site::{Site, TSIG_SECRET, apply, set_secret, trust};
-use crate::command::{Result, ensure};
+use crate::command::{Result, ensure, wait_for};
 use crate::lab::{address, repository_root, seconds};
 use crate::operator_dir::read;
 use crate::stage::Stage;
@@ -49,7 +50,7 @@ pub(super) fn check_metrics(stage: &Stage, proxy: &str) -> Result {
     let names: Vec<&str> = names.filter(|name| name.starts_with(proxy)).collect();
     let missing: Vec<_> = names.iter().filter(|name| !exported.contains(&format!("\n{name}{{"))).collect();
     ensure!(names.len() > 4 && missing.is_empty(), "{proxy} does not export {missing:?} of {names:?}");
-    Ok(())
+    wait_for_series(stage, r#"sum(up{job="edge"}) == 2 and on() probe_success{job="probe_edge"} == 1"#)
 }
 
 pub(super) fn check_routes_and_options(stage: &mut Stage, site: &Site) -> Result {
@@ -61,7 +62,8 @@ pub(super) fn check_routes_and_options(stage: &mut Stage, site: &Site) -> Result
         expect_failed_apply(stage, &["none of its new upstreams is healthy"])?;
         stage.workdir.edit(".50:8001", ".50:8000")?;
         // The refused change has left a reload pending.
-        apply(stage).map(drop)
+        apply(stage)?;
+        fail_all_health_checks(stage)
     })?;
     let headers = |path| {
         Ok::<_, String>(
@@ -77,6 +79,20 @@ pub(super) fn check_routes_and_options(stage: &mut Stage, site: &Site) -> Result
     let burst = site.curl(stage, "/files/?[1-30]", &[])?.stderr;
     ensure!(burst.contains("429"), "the rate limit rejected none of 30 requests: {burst}");
     check_lost_routes_are_repaired(stage, site)
+}
+
+/// Makes every server of the application fail its health check until the edge has noticed that.
+fn fail_all_health_checks(stage: &Stage) -> Result {
+    let in_app = |command: &str| {
+        stage
+            .lab
+            .on_all(&["node1", "node2"], &format!("hacluster-app exec web busybox {command} /tmp/www/health"))
+    };
+    in_app("rm")?;
+    let noticed = wait_for("failed health checks", seconds(20), seconds(1), || {
+        stage.lab.on_all(&["node1", "node2"], r#"hacluster-edge report | grep -F '"app-web": []'"#)
+    });
+    in_app("touch").and(noticed).map(drop)
 }
 
 /// Checks that routes which Traefik has dropped are drift, and that `apply` loads them again.

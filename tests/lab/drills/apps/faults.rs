@@ -14,6 +14,13 @@ pub(super) fn wait_until_healthy(stage: &mut Stage) -> Result {
     wait_for("a healthy cluster", seconds(240), seconds(3), || stage.expect(0, &["status"]).map(drop))
 }
 
+/// Waits until node1 streams from the primary again.
+pub(super) fn wait_for_replication(stage: &Stage) -> Result {
+    let query =
+        "cd /; runuser -u postgres -- psql -XAtc 'select state from pg_stat_replication' | grep streaming";
+    wait_for("a streaming replica", seconds(240), seconds(3), || stage.lab.sh("node2", query).map(drop))
+}
+
 /// Cuts the power of the node that holds the VIP, and returns the downtime of the URL in seconds.
 pub(super) fn lose_active_edge(stage: &mut Stage, site: &Site) -> Result<f64> {
     let addresses = stage.lab.on_all(&NODES, "ip -br address")?;

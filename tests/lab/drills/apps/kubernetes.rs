@@ -2,9 +2,10 @@
 
 use super::releases::{change_tag, check_release, expect_failed_apply};
 use super::site::{Site, apply, trust};
-use super::{check_first_apply, faults};
+use super::{check_first_apply, faults, operations};
 use crate::command::{Result, ensure};
 use crate::lab::NODES;
+use crate::page::DocPage;
 use crate::stage::Stage;
 use crate::{kubernetes, metallb, private_registry};
 
@@ -20,7 +21,7 @@ const THREE_NODES: Site = Site {
 };
 
 fn prepare(stage: &mut Stage) -> Result {
-    stage.lab.control(&["memory", "2560"])?;
+    stage.lab.control(&["memory", "3072"])?;
     let servers = kubernetes::mock_servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &[])?;
     kubernetes::bundle_lab_images(stage, &[("docker.io/library/traefik:v3.7.1", "traefik.tar")])?;
@@ -32,9 +33,29 @@ fn prepare(stage: &mut Stage) -> Result {
     private_registry::add_to_inventory(stage)
 }
 
+fn run_guide_commands(stage: &mut Stage) -> Result {
+    let mut page = DocPage::read_section("docs/guides/kubernetes.md", "Releases and logs")?;
+    let log = page.run(stage, "hacluster logs")?.stdout;
+    ensure!(log.matches("serving version 1.0").count() == 3, "{log}");
+    let row = page.run(stage, "hacluster exec")?.stdout;
+    ensure!(row.starts_with("row "), "{row}");
+    page.finish().map(drop)
+}
+
+fn check_rollback(stage: &mut Stage) -> Result {
+    stage.workdir.edit("[app]\n", "[app]\nstart_timeout = 40\n")?;
+    change_tag(stage, "api", "1.1", "crashing")?;
+    expect_failed_apply(stage, &["cannot parse the configuration", "rolled back"])?;
+    let deployment = stage.lab.sh("node1", "kubectl -n app get deployment app -o wide")?;
+    ensure!(deployment.contains("api:1.1"), "{deployment}");
+    stage.workdir.edit("start_timeout = 40\n", "")?;
+    change_tag(stage, "api", "crashing", "1.1")
+}
+
 pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     let site = &THREE_NODES;
     prepare(stage)?;
+    let _bucket = operations::prepare(stage)?;
     let took = apply(stage)?.took.as_secs();
     trust(stage, &stage.lab.sh("node1", "cat /etc/hacluster/pki/ca.crt")?)?;
     site.wait_for_page(stage, "/", "1.0")?;
@@ -42,11 +63,14 @@ pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     let headers = site.curl(stage, "/", &["-i", "-H", "Origin: https://www.moltbook.example"])?.ok()?.stdout;
     let headers = headers.to_lowercase();
     ensure!(headers.contains("strict-transport-security") && headers.contains("allow-origin"), "{headers}");
+    operations::wait_for_series(stage, "traefik_service_requests_total")?;
+    run_guide_commands(stage)?;
     let requests = site.without_failures(stage, |stage| {
         check_release(stage, site, "api")?;
         change_tag(stage, "api", "1.1", "bad-migration")?;
         expect_failed_apply(stage, &["already exists", "nothing was released"])?;
-        change_tag(stage, "api", "bad-migration", "1.1")
+        change_tag(stage, "api", "bad-migration", "1.1")?;
+        check_rollback(stage)
     })?;
     site.wait_for_page(stage, "/", "1.1")?;
     apply(stage)?;

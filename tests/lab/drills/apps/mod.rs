@@ -1,13 +1,14 @@
 //! Drills that take the example inventories from an HTTPS request to the database.
 //!
 //! `site` adapts an example to the lab, `releases` checks good and bad releases under load, `faults` cuts the
-//! power of nodes, `edge` checks routes and certificates, `deploy_tools` checks Compose and Kamal, and
-//! `kubernetes` has the drill of the example with K3s.
+//! power of nodes, `edge` checks routes and certificates, `deploy_tools` checks Coolify and Kamal,
+//! `operations` covers backups and monitoring, and `kubernetes` has the drill of the example with K3s.
 
 mod deploy_tools;
 mod edge;
 mod faults;
 mod kubernetes;
+mod operations;
 mod releases;
 mod site;
 
@@ -84,6 +85,7 @@ fn check_first_apply(stage: &mut Stage, site: &Site) -> Result {
         let count = site.count_events(stage, &format!("kind = '{kind}'"))?;
         ensure!(count == 1, "{count} rows of the kind {kind}");
     }
+    operations::check(stage, site.database)?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
     faults::wait_until_healthy(stage)
@@ -107,7 +109,9 @@ fn run_guide_commands(stage: &mut Stage) -> Result {
 fn two_servers(stage: &mut Stage) -> Result<String> {
     let site = &TWO_SERVERS;
     site.prepare_with_edge(stage)?;
+    let _bucket = operations::prepare(stage)?;
     site::supply_traefik(stage)?;
+    deploy_tools::use_coolify_stand_in(stage)?;
     let applied = first_apply(stage, site)?;
     edge::check_every_node_has_a_certificate(stage, site)?;
     edge::check_metrics(stage, "traefik")?;
@@ -120,6 +124,7 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
     edge::check_routes_and_options(stage, site)?;
     let gap = faults::lose_active_edge(stage, site)?;
     deploy_tools::check_compose(stage)?;
+    deploy_tools::check_restore_from_dump(stage)?;
     let recovery = faults::cut_all_power(stage, site)?;
     edge::check_provided_certificate(stage, site)?;
     deploy_tools::check_kamal(stage, site)?;
@@ -132,6 +137,7 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
 fn app_platform(stage: &mut Stage) -> Result<String> {
     let site = &APP_PLATFORM;
     site.prepare_with_edge(stage)?;
+    let _bucket = operations::prepare(stage)?;
     edge::use_lab_dns(stage)?;
     let applied = first_apply(stage, site)?;
     edge::check_every_node_has_a_certificate(stage, site)?;

@@ -53,8 +53,10 @@ impl Site {
     pub(super) fn prepare(&self, stage: &mut Stage) -> Result {
         private_registry::start(stage)?;
         let images = format!(
-            "cat >/opt/app.sh <<'SCRIPT'\n{}SCRIPT\nPASSWORD='{PASSWORD}' REPOSITORIES='{}'\n{}",
+            "cat >/opt/app.sh <<'SCRIPT'\n{}SCRIPT\ncat >/opt/coolify.sh <<'SCRIPT'\n{}SCRIPT\n\
+            PASSWORD='{PASSWORD}' REPOSITORIES='{}'\n{}",
             include_str!("../../apps/app.sh"),
+            include_str!("../../apps/coolify.sh"),
             self.repositories,
             include_str!("../../apps/push_images.sh")
         );
