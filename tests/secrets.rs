@@ -1,4 +1,4 @@
-//! Tests of `hacluster secrets` with the real `age` program. No test here contacts a host.
+//! Tests of `hacluster secrets`. No test here contacts a host.
 
 mod ca_rotation;
 
@@ -88,11 +88,7 @@ impl SecretsFixture {
     }
 
     fn stored_secrets(&self) -> Secrets {
-        let keys = DecryptionPaths {
-            identity_file: Some(self.file("mine")),
-            path: std::env::var_os("PATH"),
-            ..DecryptionPaths::default()
-        };
+        let keys = DecryptionPaths { identity_file: Some(self.file("mine")), ..DecryptionPaths::default() };
         SecretsStore::for_inventory(&self.file("cluster.toml"), Vec::new(), keys).load().unwrap().unwrap()
     }
 
@@ -215,8 +211,9 @@ fn unreadable_secrets_files_have_distinct_errors() {
     fs::write(fixture.file("secrets.toml"), "").unwrap();
     insta::assert_snapshot!(error("mine"), @"error: both secrets.toml and secrets.age exist; remove the older one");
     fs::remove_file(fixture.file("secrets.toml")).unwrap();
-    let result = fixture.run_command(fixture.command(&["plan"]).env("PATH", "/nonexistent"), "");
-    assert!(result.err.contains("apt-get install age"), "{}", result.err);
+    // No other program is needed.
+    let result = fixture.run_command(fixture.command(&["secrets", "rekey"]).env("PATH", "/nonexistent"), "");
+    assert_eq!(result.code, 0, "{}", result.err);
     // Validating the inventory needs no key.
     let result = fixture.run_command(fixture.project.command(&["validate"]).env("PATH", "/nonexistent"), "");
     assert_eq!(result.code, 0, "{}", result.err);

@@ -5,6 +5,10 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use ::age::{ssh, x25519};
+use data_encoding::{BASE64, BASE64_NOPAD};
+use sha2::{Digest as _, Sha256};
+
 use super::AgeError;
 use crate::plain_file;
 use crate::secret::Secret;
@@ -12,13 +16,14 @@ use crate::secret::Secret;
 /// The maximum number of bytes read from a key file, in case a device or a log is named by mistake.
 const MAX_KEY_BYTES: u64 = 64 * 1024;
 
+/// Returns the passphrase of a key file, or `None` if there is no terminal.
+pub type PassphrasePrompt = fn(&Path) -> Option<Secret>;
+
 /// A private key file whose permissions and content have been validated.
 #[derive(Debug)]
 pub struct Identity {
-    pub(super) path: PathBuf,
-    /// The content of a native age key. `None` for an SSH key, which age reads itself so that it
-    /// can prompt for the passphrase.
-    pub(super) native: Option<Secret>,
+    path: PathBuf,
+    text: Secret,
 }
 
 /// Returns the key files to try: the named file if there is one, otherwise the user's default keys.
@@ -47,11 +52,37 @@ impl Identity {
         file.take(MAX_KEY_BYTES).read_to_string(&mut text).map_err(failed)?;
         let text = Secret::new(plain_file::normalized(Secret::new(text).expose()));
         let bad = |why| AgeError::BadIdentity { path: path_text(), why };
-        let native = if is_ssh(text.expose()) { None } else { Some(text) };
-        if let Some(text) = &native {
+        if !is_ssh(text.expose()) {
             validate_native_keys(text.expose()).map_err(bad)?;
         }
-        Ok(Some(Self { path: path.to_owned(), native }))
+        Ok(Some(Self { path: path.to_owned(), text }))
+    }
+
+    /// Returns the keys to try on an age file. An encrypted SSH key is unlocked only if it is a recipient.
+    pub(super) fn keys_for(
+        &self,
+        file: &[u8],
+        prompt: Option<PassphrasePrompt>,
+    ) -> Result<Vec<Box<dyn ::age::Identity>>, AgeError> {
+        let text = self.text.expose();
+        let malformed = || AgeError::BadIdentity {
+            path: self.display_path(),
+            why: "the key is malformed or not supported",
+        };
+        if !is_ssh(text) {
+            let keys = key_lines(text).map(|line| line.parse::<x25519::Identity>().map_err(|_| malformed()));
+            return keys.map(|key| Ok(Box::new(key?) as _)).collect();
+        }
+        let key = ssh::Identity::from_buffer(text.as_bytes(), None).map_err(|_| malformed())?;
+        let stanza = stanza_start(&key).ok_or_else(malformed)?;
+        if !file.windows(stanza.len()).any(|window| window == stanza.as_bytes()) {
+            return Ok(Vec::new());
+        }
+        let ssh::Identity::Encrypted(locked) = key else { return Ok(vec![Box::new(key)]) };
+        let passphrase = prompt.and_then(|prompt| prompt(&self.path));
+        let key = passphrase.and_then(|passphrase| locked.decrypt(passphrase.expose().into()).ok());
+        let key = key.ok_or_else(|| AgeError::Locked { key: self.display_path() })?;
+        Ok(vec![Box::new(ssh::Identity::from(key))])
     }
 
     pub(super) fn display_path(&self) -> String {
@@ -59,14 +90,25 @@ impl Identity {
     }
 }
 
+/// Returns the start of the header line that names an SSH key as a recipient.
+fn stanza_start(key: &ssh::Identity) -> Option<String> {
+    let public = ssh::Recipient::try_from(key.clone()).ok()?.to_string();
+    let (kind, data) = public.split_once(' ')?;
+    let digest = Sha256::digest(BASE64.decode(data.as_bytes()).ok()?);
+    Some(format!("-> {kind} {}", BASE64_NOPAD.encode(&digest[..4])))
+}
+
+fn key_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
+}
+
 fn is_ssh(text: &str) -> bool {
     text.starts_with("-----BEGIN OPENSSH PRIVATE KEY-----")
 }
 
-/// Accepts only native age keys, because any other line could name a plugin that age would execute.
+/// Accepts only native age keys, and explains any other content.
 fn validate_native_keys(text: &str) -> Result<(), &'static str> {
-    let mut lines =
-        text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).peekable();
+    let mut lines = key_lines(text).peekable();
     if lines.peek().is_none() {
         return Err("contains no key; create one with `age-keygen -o FILE`");
     }

@@ -1,26 +1,19 @@
-//! Encryption at rest, using the external `age` program.
+//! Encryption at rest in the age format.
 //!
 //! A file is encrypted to recipients (public keys) and decrypted with an `Identity` (a private
-//! key). `Age` locates and runs the program, and known failures are translated to `AgeError`.
-//!
-//! Plaintext passes only through pipes. Plugins are never executed: recipients and identities that
-//! name one are rejected, and age runs without a `PATH`.
+//! key). Plugins are never executed: recipients and identities that name one are rejected.
 
+mod cipher;
 mod identity;
-mod program;
 mod recipient;
 
-pub use identity::{Identity, identity_paths};
-pub use program::{Age, decrypt, encrypt, generate_key};
+pub use cipher::{decrypt, encrypt, generate_key};
+pub use identity::{Identity, PassphrasePrompt, identity_paths};
 pub use recipient::check as check_recipient;
 
 /// An error from encrypting or decrypting with age.
 #[derive(Debug, thiserror::Error)]
 pub enum AgeError {
-    #[error(
-        "age is required for encrypted secrets but is not installed (Debian, Ubuntu: apt-get install age)"
-    )]
-    NoProgram,
     #[error(
         "no decryption key found; specify one with --identity FILE or HACLUSTER_AGE_KEY_FILE (looked for {looked})"
     )]
@@ -37,19 +30,14 @@ pub enum AgeError {
     Locked { key: String },
     #[error("the encrypted file is corrupt or truncated; restore it from git or a backup")]
     Corrupt,
-    /// age failed for a reason that has no variant of its own. Holds age's message, which never includes the
-    /// plaintext.
-    #[error("age failed: {0}")]
-    Failed(String),
+    #[error("cannot encrypt: {0}")]
+    Encryption(String),
 }
 
 impl AgeError {
-    /// Returns whether the error is a missing key, passphrase or `age` program. Commands that do not
+    /// Returns whether the error is a missing key or passphrase. Commands that do not
     /// require secrets can continue after such an error.
     pub fn is_missing_key(&self) -> bool {
-        matches!(
-            self,
-            Self::NoProgram | Self::NoIdentity { .. } | Self::NoMatchingKey { .. } | Self::Locked { .. }
-        )
+        matches!(self, Self::NoIdentity { .. } | Self::NoMatchingKey { .. } | Self::Locked { .. })
     }
 }

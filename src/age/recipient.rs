@@ -50,34 +50,17 @@ fn check_ssh_key(key: &str) -> Result<(), InvalidRecipient> {
 }
 
 fn check_native_key(key: &str) -> Result<(), InvalidRecipient> {
-    let (hrp, data) = key.rsplit_once('1').unwrap_or_default();
+    let (hrp, _) = key.rsplit_once('1').unwrap_or_default();
     if hrp != HRP {
         return reject("a plugin's key", "use a native age1... key; hacluster does not run age plugins");
     }
-    match bech32_data_length(hrp, data) {
-        Some(KEY_BYTES) => Ok(()),
-        _ => reject(
+    match key.parse::<::age::x25519::Recipient>() {
+        Ok(_) => Ok(()),
+        Err(_) => reject(
             "an age key with an invalid checksum",
             "copy the public key again from the output of `age-keygen`",
         ),
     }
-}
-
-/// Returns the length of the data in bytes if its Bech32 (BIP 173) checksum is valid.
-fn bech32_data_length(hrp: &str, data: &str) -> Option<usize> {
-    const CHARACTERS: &str = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
-    const CHECKSUM_LENGTH: usize = 6;
-    let decode_char = |c: char| CHARACTERS.find(c).and_then(|at| u32::try_from(at).ok());
-    let data: Vec<u32> = data.chars().map(decode_char).collect::<Option<_>>()?;
-    let high = hrp.bytes().map(|b| u32::from(b) >> 5);
-    let low = hrp.bytes().map(|b| u32::from(b) & 31);
-    let all = high.chain([0]).chain(low).chain(data.iter().copied());
-    let sum = all.fold(1, |sum: u32, value| {
-        const GENERATOR: [u32; 5] = [0x3b6a_57b2, 0x2650_8e6d, 0x1ea1_19fa, 0x3d42_33dd, 0x2a14_62b3];
-        let bits = (0..5).filter(|bit| (sum >> (25 + bit)) & 1 == 1);
-        bits.fold(((sum & 0x01ff_ffff) << 5) ^ value, |sum, bit| sum ^ GENERATOR[bit])
-    });
-    (sum == 1).then(|| data.len().saturating_sub(CHECKSUM_LENGTH) * 5 / 8)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Prompts for passphrases and passwords.
 
+use std::fs::File;
 use std::io::{self, IsTerminal as _};
 use std::path::Path;
 
@@ -21,4 +22,12 @@ pub fn prompt_for_secret(label: &str) -> io::Result<Option<Secret>> {
     }
     terminal.write_str(label)?;
     terminal.read_secure_line().map(|typed| Some(Secret::new(typed)))
+}
+
+/// Reads a passphrase from `/dev/tty`, which also works while standard input is a pipe.
+pub fn prompt_on_controlling_terminal(path: &Path) -> Option<Secret> {
+    let tty = File::options().read(true).write(true).open("/dev/tty").ok()?;
+    let terminal = Term::read_write_pair(tty.try_clone().ok()?, tty);
+    terminal.write_str(&format!("Enter passphrase for {}: ", path.display())).ok()?;
+    terminal.read_secure_line().ok().map(Secret::new)
 }

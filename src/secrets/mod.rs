@@ -94,7 +94,7 @@ pub enum SecretsError {
 }
 
 impl SecretsError {
-    /// Returns whether the file is unreadable only because a key, a passphrase or `age` is missing.
+    /// Returns whether the file is unreadable only because a key or its passphrase is missing.
     pub fn is_missing_key(&self) -> bool {
         matches!(self, Self::Age { source, .. } if source.is_missing_key())
     }

@@ -1,20 +1,19 @@
 //! Stores the secrets next to the inventory, in a file with mode 0600 or one encrypted with age.
 //! Every write is atomic.
 
-use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::{Secrets, SecretsError, file_format};
-use crate::age::{self, Age, AgeError, Identity};
+use crate::age::{self, AgeError, Identity, PassphrasePrompt};
 use crate::format_version::NewerFormat;
 use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::replace::{create_untracked_directory, parent_dir, replace_file};
 use crate::secret::Secret;
 
-/// The locations of the keys and the program that decrypt the secrets file.
+/// The locations of the keys that decrypt the secrets file.
 #[derive(Debug, Clone, Default)]
 pub struct DecryptionPaths {
     /// The key file given with `--identity`.
@@ -22,8 +21,8 @@ pub struct DecryptionPaths {
     /// The user's XDG configuration directory.
     pub config: PathBuf,
     pub home: PathBuf,
-    /// The value of `PATH`, which is searched for `age`.
-    pub path: Option<OsString>,
+    /// The prompt for the passphrase of an SSH key.
+    pub prompt: Option<PassphrasePrompt>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -98,7 +97,9 @@ impl SecretsStore {
     fn read(&self, form: SecretsFileForm) -> Result<Secrets, SecretsError> {
         let path = self.file(form);
         let text = match form {
-            SecretsFileForm::Encrypted => self.decrypt_file(path)?,
+            SecretsFileForm::Encrypted => {
+                self.decrypt(&plain_file::read_limited(path, MAX_FILE_BYTES).map_err(|error| io_error(path, error))?)?
+            }
             SecretsFileForm::Plain => {
                 let mode =
                     fs::metadata(path).map_err(|error| io_error(path, error))?.permissions().mode() & 0o7777;
@@ -115,11 +116,10 @@ impl SecretsStore {
             .map_err(|line| SecretsError::Format { path: path.display().to_string(), line })
     }
 
-    fn decrypt_file(&self, file: &Path) -> Result<Secret, SecretsError> {
+    fn decrypt(&self, file: &[u8]) -> Result<Secret, SecretsError> {
         let age = |source| SecretsError::Age { path: self.encrypted.display().to_string(), source };
-        let program = Age::find(self.keys.path.as_deref()).map_err(age)?;
         let identities = self.identities().map_err(age)?;
-        age::decrypt(&program, &identities, file).map_err(age)
+        age::decrypt(&identities, file, self.keys.prompt).map_err(age)
     }
 
     fn identities(&self) -> Result<Vec<Identity>, AgeError> {
@@ -202,14 +202,8 @@ impl SecretsStore {
             return Err(SecretsError::NoRecipients { path });
         }
         let recipients: Vec<&str> = self.recipients.iter().map(String::as_str).collect();
-        let program = Age::find(self.keys.path.as_deref()).map_err(age)?;
-        let ciphertext = age::encrypt(&program, &recipients, text).map_err(age)?;
-        let test_file = parent_dir(&self.encrypted).join(format!(".hacluster.{:08x}", rand::random::<u32>()));
-        let read = replace_file(&test_file, &ciphertext).map_err(|error| io_error(&test_file, error));
-        let read = read.and_then(|()| self.decrypt_file(&test_file));
-        let removed = fs::remove_file(&test_file);
-        let same = read?.expose() == text.expose();
-        removed.map_err(|error| io_error(&test_file, error))?;
+        let ciphertext = age::encrypt(&recipients, text).map_err(age)?;
+        let same = self.decrypt(ciphertext.as_bytes())?.expose() == text.expose();
         if same { Ok(ciphertext) } else { Err(age(AgeError::Corrupt)) }
     }
 

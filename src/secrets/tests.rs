@@ -1,4 +1,4 @@
-//! Tests of the secrets store, using the real `age` program.
+//! Tests of the secrets store.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
@@ -18,11 +18,7 @@ fn generate_key_file(dir: &TempDir, name: &str) -> String {
 }
 
 fn store(dir: &TempDir, recipients: &[&str], key: &str) -> SecretsStore {
-    let keys = DecryptionPaths {
-        identity_file: Some(dir.path().join(key)),
-        path: std::env::var_os("PATH"),
-        ..DecryptionPaths::default()
-    };
+    let keys = DecryptionPaths { identity_file: Some(dir.path().join(key)), ..DecryptionPaths::default() };
     let recipients = recipients.iter().map(|one| (*one).to_owned()).collect();
     SecretsStore::for_inventory(&dir.path().join("cluster.toml"), recipients, keys)
 }

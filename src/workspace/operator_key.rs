@@ -3,7 +3,6 @@
 use std::env;
 use std::fs;
 
-use crate::age::Age;
 use crate::plain_file::without_bom;
 use crate::transport::identity::{KeyFile, read_key_file};
 
@@ -14,10 +13,9 @@ pub(crate) fn default_public_key() -> Option<String> {
     own.starts_with("ssh-ed25519 ").then(|| own.trim().to_owned())
 }
 
-/// Returns the public key only if `age` is installed and the private key has no passphrase.
+/// Returns the public key only if the private key has no passphrase.
 pub(crate) fn usable_public_key() -> Option<String> {
     let private = env::home_dir()?.join(".ssh/id_ed25519");
     let is_unencrypted = matches!(read_key_file(&private), Ok(KeyFile::Open(_)));
-    let has_age = Age::find(env::var_os("PATH").as_deref()).is_ok();
-    default_public_key().filter(|_| is_unencrypted && has_age)
+    default_public_key().filter(|_| is_unencrypted)
 }

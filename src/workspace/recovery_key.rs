@@ -7,7 +7,7 @@ use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::age::{self, Age};
+use crate::age;
 use crate::inventory::Inventory;
 use crate::replace::{create_untracked_directory, replace_file};
 use crate::report::ui::Ui;
@@ -33,9 +33,7 @@ fn file_suffix(recipient: &str) -> String {
 
 impl RecoveryKey {
     pub(crate) fn create(cluster: &str) -> Result<Self, String> {
-        let generated =
-            Age::find(env::var_os("PATH").as_deref()).and_then(|program| age::generate_key(&program));
-        let (recipient, key) = generated.map_err(|error| error.to_string())?;
+        let (recipient, key) = age::generate_key();
         let directory = directory();
         let path = directory.join(format!("{cluster}{}", file_suffix(&recipient)));
         let text = format!(

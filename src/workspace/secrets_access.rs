@@ -8,6 +8,7 @@ use crate::cli::Globals;
 use crate::error::Failure;
 use crate::inventory::Inventory;
 use crate::report::debug_log;
+use crate::report::passphrase::prompt_on_controlling_terminal;
 use crate::secrets::{DecryptionPaths, ExternalValues, Secrets, SecretsStore};
 
 /// Whether a command reads the secrets file.
@@ -28,7 +29,7 @@ pub(crate) fn secrets_store(globals: &Globals, inventory: &Inventory) -> Secrets
         identity_file: globals.identity.clone(),
         config: xdg.unwrap_or_else(|| home.join(".config")),
         home,
-        path: std::env::var_os("PATH"),
+        prompt: Some(prompt_on_controlling_terminal),
     };
     let recipients = inventory.secrets.recipients.iter().map(ToString::to_string).collect();
     SecretsStore::for_inventory(&globals.file, recipients, keys)

@@ -87,7 +87,7 @@ fn check_recovery_recipient(draft: &InventoryDraft) -> Result<(), Failure> {
     let Some(own) = &draft.recipient else {
         let message = "cannot use --recovery-recipient: the secrets cannot be encrypted on this machine";
         return Err(Failure::new(Reason::Usage, message)
-            .hint("install `age`, and create ~/.ssh/id_ed25519 without a passphrase")
+            .hint("create ~/.ssh/id_ed25519 without a passphrase")
             .hint("or omit the option, and list your keys in `recipients` in [secrets] afterwards"));
     };
     if own.split_whitespace().take(2).eq(recovery.split_whitespace().take(2)) {
