@@ -31,6 +31,11 @@ fn sudo_accepts_a_password() {
 }
 
 #[test]
+fn the_openssh_configuration_is_used_on_request() {
+    run_scenario("ssh_config");
+}
+
+#[test]
 fn the_ci_example_plans_applies_and_detects_drift() {
     run_scenario("gitops");
 }

@@ -1,6 +1,7 @@
 //! Arguments of `init`.
 
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 
 use clap::Args;
 
@@ -31,6 +32,9 @@ pub struct InitArgs {
     /// Log in as this user: root, or a user with sudo.
     #[arg(long, default_value = "root")]
     pub user: String,
+    /// Connect with this OpenSSH configuration, such as ~/.ssh/config.
+    #[arg(long, value_name = "FILE")]
+    pub ssh_config: Option<PathBuf>,
     /// Accept the host key with this fingerprint; repeat for each node.
     #[arg(long, value_name = "SHA256:...", value_parser = fingerprint)]
     pub fingerprint: Vec<String>,

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::block_on;
 use crate::cli::{Globals, HostsCommand, TrustArgs};
-use crate::connection::{connect, source_location};
+use crate::connection::{source_location, targets};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::classify_unreachable;
 use crate::plan::{Unreachable, UnreachableKind};
@@ -52,7 +52,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &HostsCommand) -> Result<
 /// Scans and trusts the keys of the hosts in `args`. Returns `Exit::Unreachable` if a host could
 /// not be scanned.
 pub(super) fn trust(ui: &Ui, workspace: &Workspace, args: &TrustArgs) -> Result<Exit, Failure> {
-    let (targets, unknown_names) = block_on(connect::resolve_targets(workspace, &args.nodes))??;
+    let (targets, unknown_names) = block_on(targets::resolve_targets(workspace, &args.nodes))??;
     workspace.check_hosts(&unknown_names)?;
     let mut exit = Exit::Clean;
     // Hosts are handled one at a time. An unreachable host does not stop the others.

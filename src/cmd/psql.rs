@@ -26,16 +26,17 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PsqlArgs) -> Result<Exit, F
         let failure = Failure::new(Reason::Usage, format!("{name} does not run {}", instance.title()));
         return Err(failure.hint(format!("choose one of: {}", names.join(", "))));
     };
+    let target = ssh::target_of(&workspace, &host.name)?;
     // A terminal would add carriage returns to redirected output, and mix errors into it.
     let terminal = if ui.is_interactive() { "-t" } else { "-T" };
     // sudo prompts for the password itself, because the session's input belongs to the user.
-    let sudo = match (&*host.ssh_user, workspace.inventory.ssh.sudo) {
+    let sudo = match (&*target.user, workspace.inventory.ssh.sudo) {
         ("root", _) => "",
         (_, Sudo::Password) if ui.is_interactive() => "sudo ",
         _ => "sudo -n ",
     };
     let command = remote_command(&instance, sudo, &args.arguments);
-    Err(ssh::exec_ssh(&workspace, &name, &[terminal], &[command]))
+    Err(ssh::exec_ssh(&workspace, &target, &[terminal], &[command]))
 }
 
 fn find_instance(workspace: &Workspace, component: Option<&str>) -> Result<Instance, Failure> {

@@ -2,11 +2,11 @@
 
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
-use std::sync::Arc;
 
 use super::{block_on, status};
 use crate::cli::{Globals, SshArgs};
-use crate::connection::connect;
+use crate::connection::targets::{Credentials, build_targets, local_path};
+use crate::connection::{connect, ssh_config};
 use crate::error::{Exit, Failure, Reason};
 use crate::group::GroupId;
 use crate::report::ui::Ui;
@@ -27,17 +27,37 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Fa
         args.node.clone()
     };
     workspace.check_hosts([&name])?;
-    Err(exec_ssh(&workspace, &name, &[], &args.command))
+    Err(exec_ssh(&workspace, &target_of(&workspace, &name)?, &[], &args.command))
+}
+
+/// Returns the connection settings of a node of the inventory.
+pub(super) fn target_of(workspace: &Workspace, name: &str) -> Result<SshTarget, Failure> {
+    let hosts: Vec<_> = workspace.hosts.iter().filter(|host| host.name == name).collect();
+    Ok(block_on(build_targets(workspace, &hosts, Credentials::None))??.remove(0))
 }
 
 /// Replaces this process with `ssh`, which runs `command` on the node. Returns only if `ssh` cannot start.
-pub(super) fn exec_ssh(workspace: &Workspace, name: &str, options: &[&str], command: &[String]) -> Failure {
-    let target = connect::ssh_targets(workspace, &[name], &Arc::default()).remove(0);
-    let key = workspace.inventory.ssh.key.as_ref();
-    let key = key.map(|key| connect::local_path(workspace, key).to_string_lossy().into_owned());
+pub(super) fn exec_ssh(
+    workspace: &Workspace,
+    target: &SshTarget,
+    options: &[&str],
+    command: &[String],
+) -> Failure {
+    let (ssh, path) =
+        (&workspace.inventory.ssh, |path| local_path(workspace, path).to_string_lossy().into_owned());
+    let key = ssh.key.as_deref().map(path);
+    let arguments =
+        match ssh.config.as_deref().zip(workspace.hosts.iter().find(|host| host.name == target.name)) {
+            Some((file, host)) => [
+                login_options(target, key.as_deref()),
+                ssh_config::overrides(&workspace.inventory, host),
+                vec!["-F".to_owned(), path(file), host.ssh_host.clone()],
+            ]
+            .concat(),
+            None => ssh_arguments(target, key.as_deref()),
+        };
     // `exec` replaces this process, so that ssh has full control of the terminal.
-    let error =
-        Command::new("ssh").args(options).args(ssh_arguments(&target, key.as_deref())).args(command).exec();
+    let error = Command::new("ssh").args(options).args(arguments).args(command).exec();
     Failure::new(Reason::Usage, format!("cannot run ssh: {error}")).hint("install openssh-client")
 }
 
@@ -51,9 +71,8 @@ pub(super) fn find_primary(ui: &Ui, workspace: &Workspace) -> Result<String, Fai
     GroupId::PATRONI.leader_host(&observed.view).ok_or_else(none)
 }
 
-/// Returns the `ssh` arguments that connect to `target`. Jump hosts are verified against the same
-/// `known_hosts` files.
-fn ssh_arguments(target: &SshTarget, key: Option<&str>) -> Vec<String> {
+/// Returns the `ssh` options for the port, the trusted host keys and the private key.
+fn login_options(target: &SshTarget, key: Option<&str>) -> Vec<String> {
     let files = target.known_hosts.iter().map(|file| file.to_string_lossy());
     let files = files.collect::<Vec<_>>().join(" ");
     let mut args = vec![
@@ -65,6 +84,13 @@ fn ssh_arguments(target: &SshTarget, key: Option<&str>) -> Vec<String> {
     if let Some(key) = key {
         args.extend(["-i".to_owned(), key.to_owned()]);
     }
+    args
+}
+
+/// Returns the `ssh` arguments that connect to `target`. Jump hosts are verified against the same
+/// `known_hosts` files.
+fn ssh_arguments(target: &SshTarget, key: Option<&str>) -> Vec<String> {
+    let mut args = login_options(target, key);
     if let Some(via) = &target.via {
         let destination = if target.address.contains(':') { "[%h]:%p" } else { "%h:%p" };
         let mut jump = vec!["ssh".to_owned(), "-W".to_owned(), destination.to_owned()];
@@ -77,6 +103,7 @@ fn ssh_arguments(target: &SshTarget, key: Option<&str>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
     use std::time::Duration;
 
     use super::*;
@@ -93,6 +120,7 @@ mod tests {
             accept_new: false,
             connect_timeout: Duration::ZERO,
             via: via.map(Arc::new),
+            proxy_command: None,
         };
         let args = ssh_arguments(&target("10.0.0.1", Some(target("gate", None))), Some("/key"));
         assert_eq!(

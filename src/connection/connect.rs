@@ -1,41 +1,32 @@
-//! Connects to the inventory's hosts: builds their SSH targets, loads the keys and gathers facts.
+//! Connects to the inventory's hosts and gathers facts.
 //!
 //! Read-only commands get a `Prober` for each host. Only commands that change hosts should keep the
 //! connections.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::keys;
-use super::keys::SshKeyFiles;
 use super::no_host_error;
 use super::source_location;
 use super::ssh_host;
-use super::sudo_password;
+use super::targets::{Credentials, build_targets, ssh_targets};
 use crate::component::peer_probe;
 use crate::error::{Failure, Reason};
 use crate::exec::{EventSink, HostResults, connect, now, probe_all};
 use crate::facts::{Facts, Needs};
-use crate::inventory::{Host, HostKeys, JumpHost};
+use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::problem::Problems;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
-use crate::transport::{Connection, Dialer, Keyring, ProbeScript, Prober, SshTarget, expand_home};
+use crate::transport::{Connection, Dialer, ProbeScript, Prober, SshTarget};
 use crate::workspace::Workspace;
 
 /// Open connections, by host name.
 pub(crate) type HostConnections = BTreeMap<String, Arc<Connection>>;
-
-/// The key files that are tried, in this order, if the inventory names none.
-const DEFAULT_KEYS: [&str; 3] = ["id_ed25519", "id_ecdsa", "id_rsa"];
-
-/// The system-wide file of trusted host keys.
-const GLOBAL_KNOWN_HOSTS: &str = "/etc/ssh/ssh_known_hosts";
 
 /// The maximum number of connections that a plan keeps open between probes. Each uses about 0.15
 /// MB.
@@ -43,103 +34,6 @@ const MAX_OPEN_CONNECTIONS: usize = 32;
 
 /// The time in which an open connection must run an empty probe to be reused.
 const REUSE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The user's home directory and SSH agent socket.
-#[derive(Debug)]
-struct UserEnvironment {
-    home_dir: PathBuf,
-    agent_socket: Option<PathBuf>,
-}
-
-impl UserEnvironment {
-    fn from_env() -> Self {
-        let agent = std::env::var_os("SSH_AUTH_SOCK").filter(|path| !path.is_empty());
-        Self { home_dir: std::env::home_dir().unwrap_or_default(), agent_socket: agent.map(PathBuf::from) }
-    }
-}
-
-/// Returns the SSH targets of the named hosts, which authenticate with `keyring`.
-pub(crate) fn ssh_targets(workspace: &Workspace, names: &[&str], keyring: &Arc<Keyring>) -> Vec<SshTarget> {
-    let home = UserEnvironment::from_env();
-    let wanted = |name: &str| names.contains(&name);
-    let hosts = workspace.hosts.iter().filter(|host| wanted(&host.name));
-    hosts.map(|host| target(workspace, host, &home, keyring)).collect()
-}
-
-fn target(workspace: &Workspace, host: &Host, home: &UserEnvironment, keyring: &Arc<Keyring>) -> SshTarget {
-    let ssh = &workspace.inventory.ssh;
-    // A `known_hosts` file named in the inventory replaces OpenSSH's default files.
-    let default_files = || vec![home.home_dir.join(".ssh/known_hosts"), PathBuf::from(GLOBAL_KNOWN_HOSTS)];
-    let known_hosts =
-        ssh.known_hosts.as_ref().map_or_else(default_files, |path| vec![resolve_path(workspace, home, path)]);
-    let hop = |name: String, address: String, port: u16, user: &str, via: Option<Arc<SshTarget>>| SshTarget {
-        name,
-        address,
-        port,
-        user: user.to_owned(),
-        keyring: Arc::clone(keyring),
-        known_hosts: known_hosts.clone(),
-        accept_new: ssh.host_keys == HostKeys::AcceptNew && workspace.can_write_files,
-        connect_timeout: ssh.connect_timeout.length(),
-        via,
-    };
-    let jump = |via: Option<Arc<SshTarget>>, jump: &JumpHost| {
-        let user = jump.user.as_deref().unwrap_or(&ssh.user);
-        Some(Arc::new(hop(jump.to_string(), jump.host.clone(), jump.port, user, via)))
-    };
-    let via = host.ssh_jump.iter().fold(None, jump);
-    hop(host.name.clone(), host.ssh_host.clone(), host.ssh_port, &host.ssh_user, via)
-}
-
-/// Resolves names of hosts or jump hosts to SSH targets, and also returns the unknown names.
-/// Private keys are loaded only if a jump host requires a login.
-pub(crate) async fn resolve_targets(
-    workspace: &Workspace,
-    names: &[String],
-) -> Result<(Vec<SshTarget>, Vec<String>), Failure> {
-    let has_jump_hosts = workspace.hosts.iter().any(|host| !host.ssh_jump.is_empty());
-    let keyring = if has_jump_hosts { Arc::new(load_ssh_keys(workspace).await?) } else { Arc::default() };
-    let hosts: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
-    let hops =
-        |target| std::iter::successors(Some(Arc::new(target)), |next: &Arc<SshTarget>| next.via.clone());
-    let known: Vec<Arc<SshTarget>> =
-        ssh_targets(workspace, &hosts, &keyring).into_iter().flat_map(hops).collect();
-    let find = |name: &String| {
-        known.iter().find(|target| &target.name == name).map(|target| SshTarget::clone(target))
-    };
-    let unknown_names = names.iter().filter(|name| find(name).is_none()).cloned().collect();
-    Ok((names.iter().filter_map(find).collect(), unknown_names))
-}
-
-/// Loads the private keys and the sudo password, prompting if necessary.
-pub(crate) async fn load_keyring(workspace: &Workspace) -> Result<Arc<Keyring>, Failure> {
-    let keys = load_ssh_keys(workspace).await?;
-    Ok(Arc::new(Keyring { sudo_password: sudo_password::load(workspace)?, ..keys }))
-}
-
-async fn load_ssh_keys(workspace: &Workspace) -> Result<Keyring, Failure> {
-    let (home, ssh) = (UserEnvironment::from_env(), &workspace.inventory.ssh);
-    let default_paths = || DEFAULT_KEYS.iter().map(|name| home.home_dir.join(".ssh").join(name)).collect();
-    let paths = ssh.key.as_ref().map_or_else(default_paths, |key| vec![resolve_path(workspace, &home, key)]);
-    let files = SshKeyFiles { paths, is_explicit: ssh.key.is_some() };
-    let keyring = keys::load_keyring(&files, home.agent_socket.clone().filter(|_| ssh.agent)).await;
-    keyring.map_err(|failure| source_location::add_key_hint(workspace, failure, "ssh.key"))
-}
-
-/// Resolves a path from the inventory to a file on this machine.
-pub(crate) fn local_path(workspace: &Workspace, path: &str) -> PathBuf {
-    resolve_path(workspace, &UserEnvironment::from_env(), path)
-}
-
-fn resolve_path(workspace: &Workspace, home: &UserEnvironment, path: &str) -> PathBuf {
-    relative_to_inventory(&workspace.file, &expand_home(Path::new(path), &home.home_dir))
-}
-
-/// Resolves `path` against the directory of the inventory `file`, whatever the working directory
-/// is.
-fn relative_to_inventory(file: &Path, path: &Path) -> PathBuf {
-    file.parent().map_or_else(|| path.to_owned(), |dir| dir.join(path))
-}
 
 /// Connects to the named hosts and returns only read-only handles.
 pub(crate) async fn connect_probers(
@@ -162,25 +56,24 @@ pub(crate) async fn connect_probers_lazily(
     if names.len() <= MAX_OPEN_CONNECTIONS {
         return connect_probers(workspace, names, sink).await;
     }
-    let (targets, dialer) =
-        (ssh_targets(workspace, names, &load_keyring(workspace).await?), Dialer::default());
+    let (targets, dialer) = (ssh_targets(workspace, names).await?, Dialer::default());
     let prober = |target: SshTarget| (target.name.clone(), Prober::on_demand(target, &dialer));
     Ok(HostResults { ok: targets.into_iter().map(prober).collect(), failed: BTreeMap::new() })
 }
 
-/// Keeps the connections in `reached` that still respond, and connects to the other named hosts again.
+/// Keeps the connections in `reached` that still respond, and connects to the other targets again.
 pub(crate) async fn reconnect_probers(
     workspace: &Workspace,
-    names: &[&str],
-    keyring: &Arc<Keyring>,
+    targets: &[SshTarget],
     reached: &mut HostResults<Prober>,
 ) {
     let empty = ProbeScript::read_only(":");
     let responses = join_all(reached.ok.values().map(|prober| prober.probe(&empty, REUSE_TIMEOUT))).await;
     let open = std::mem::take(&mut reached.ok).into_iter().zip(responses);
     reached.ok = open.filter_map(|(prober, response)| response.is_ok().then_some(prober)).collect();
-    let missing: Vec<&str> = names.iter().copied().filter(|name| !reached.ok.contains_key(*name)).collect();
-    let mut connected = probers_for(&connect(&ssh_targets(workspace, &missing, keyring), &()).await);
+    let missing: Vec<SshTarget> =
+        targets.iter().filter(|target| !reached.ok.contains_key(&target.name)).cloned().collect();
+    let mut connected = probers_for(&connect(&missing, &()).await);
     source_location::annotate_unreachable(workspace, &mut connected.failed);
     reached.ok.extend(connected.ok);
     reached.failed = connected.failed;
@@ -198,8 +91,7 @@ pub(crate) async fn connect_hosts(
     names: &[&str],
     sink: &dyn EventSink,
 ) -> Result<HostResults<Arc<Connection>>, Failure> {
-    let keyring = load_keyring(workspace).await?;
-    let mut gathered = connect(&ssh_targets(workspace, names, &keyring), sink).await;
+    let mut gathered = connect(&ssh_targets(workspace, names).await?, sink).await;
     source_location::annotate_unreachable(workspace, &mut gathered.failed);
     Ok(gathered)
 }
@@ -226,10 +118,9 @@ pub(crate) async fn connect_unlisted_node(
     address: &str,
     sink: &dyn EventSink,
 ) -> Result<HostResults<Arc<Connection>>, Failure> {
-    let keyring = load_keyring(workspace).await?;
-    let first: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).take(1).collect();
-    let like = |like| SshTarget { name: name.to_owned(), address: address.to_owned(), ..like };
-    let target: Vec<SshTarget> = ssh_targets(workspace, &first, &keyring).into_iter().map(like).collect();
+    let like = |like: &Host| Host { name: name.to_owned(), ssh_host: address.to_owned(), ..like.clone() };
+    let host = workspace.hosts.first().map(like);
+    let target = build_targets(workspace, &Vec::from_iter(&host), Credentials::All).await?;
     Ok(connect(&target, sink).await)
 }
 
@@ -280,19 +171,4 @@ pub(crate) fn check_single_cluster(observed: &ObservedState) -> Result<(), Failu
 pub(crate) async fn open_prober(target: &SshTarget) -> Result<Prober, String> {
     let connection = Box::pin(Connection::open(target, &Dialer::default())).await;
     Ok(Prober::new(Arc::new(connection.map_err(|error| error.to_string())?)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn paths_are_relative_to_the_inventory() {
-        let resolved = |file: &str, path: &str| {
-            relative_to_inventory(Path::new(file), Path::new(path)).display().to_string()
-        };
-        assert_eq!(resolved("lab/cluster.toml", "keys/id"), "lab/keys/id");
-        assert_eq!(resolved("cluster.toml", "keys/id"), "keys/id");
-        assert_eq!(resolved("lab/cluster.toml", "/etc/key"), "/etc/key");
-    }
 }

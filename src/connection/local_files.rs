@@ -8,7 +8,7 @@ use std::io::{Error, ErrorKind};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use super::connect::local_path;
+use super::targets::local_path;
 use crate::cli::Globals;
 use crate::error::{Failure, Reason};
 use crate::problem::Problem;

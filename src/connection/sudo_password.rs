@@ -9,7 +9,8 @@ use crate::workspace::external_secrets::{self, SUDO_PASSWORD};
 
 /// Returns the sudo password if the inventory requires one. The password is obtained once per workspace.
 pub(super) fn load(workspace: &Workspace) -> Result<Option<SudoPassword>, Failure> {
-    let is_needed = workspace.hosts.iter().any(|host| host.ssh_user != "root");
+    let is_needed = workspace.inventory.ssh.config.is_some()
+        || workspace.hosts.iter().any(|host| host.ssh_user != "root");
     if workspace.inventory.ssh.sudo == Sudo::Nopasswd || !is_needed {
         return Ok(None);
     }

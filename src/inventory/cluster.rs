@@ -91,6 +91,8 @@ table! {
         key: Option<LocalPath>;
         /// path of the known-hosts file on the machine that runs hacluster
         known_hosts: Option<LocalPath>;
+        /// OpenSSH client configuration, such as "~/.ssh/config", for the settings that the inventory omits
+        config: Option<LocalPath>;
         /// jump hosts, in connection order
         jump: Vec<JumpHost>;
         /// "accept-new" pins an unknown host key on first use; a changed key is always rejected

@@ -25,6 +25,7 @@ pub struct InventoryDraft {
     pub cluster: String,
     /// The SSH user on all nodes.
     pub user: String,
+    pub ssh_config: Option<String>,
     pub subnet: Cidr,
     pub gateway: Option<Ipv4Addr>,
     pub machines: Vec<Machine>,
@@ -66,11 +67,21 @@ impl InventoryDraft {
     pub fn connection_inventory(&self) -> Result<Inventory, Problems> {
         let head =
             format!("[cluster]\nname = \"new\"\nha = false\n[network]\nsubnet = \"{}\"\n", self.subnet);
-        let ssh = format!("[ssh]\nuser = {}\n", quoted(&self.user));
+        let ssh = self.ssh_table();
         let nodes: String =
             self.all().map(|machine| node_block(&machine.name, machine.address, &[])).collect();
         let text = head + &ssh + &nodes + "[etcd]\nenabled = false\n[postgres]\nenabled = false\n";
         Ok(Inventory { spans: Spans::default(), ..parse("the machines", text.as_bytes())? })
+    }
+
+    fn ssh_table(&self) -> String {
+        let keys =
+            [("user", Some(&self.user).filter(|user| *user != "root")), ("config", self.ssh_config.as_ref())];
+        let lines: String = keys
+            .into_iter()
+            .filter_map(|(key, value)| Some(format!("{key} = {}\n", quoted(value?))))
+            .collect();
+        if lines.is_empty() { lines } else { format!("\n[ssh]\n{lines}") }
     }
 
     pub fn text(&self) -> String {
@@ -87,9 +98,7 @@ impl InventoryDraft {
         if let Some(gateway) = self.gateway {
             text.push_str(&format!("gateway = \"{gateway}\"\n"));
         }
-        if self.user != "root" {
-            text.push_str(&format!("\n[ssh]\nuser = {}\n", quoted(&self.user)));
-        }
+        text.push_str(&self.ssh_table());
         text.push_str(&self.secrets());
         text.push_str(&self.members());
         if let Some(vip) = self.vip.filter(|_| !alone) {
@@ -175,6 +184,7 @@ mod tests {
         InventoryDraft {
             cluster: "cold".to_owned(),
             user: "admin".to_owned(),
+            ssh_config: None,
             subnet: Cidr::new(Ipv4Addr::new(192, 168, 15, 0), 24),
             gateway: Some(Ipv4Addr::new(192, 168, 15, 1)),
             machines: (1..=nodes).map(node).collect(),

@@ -97,9 +97,9 @@ impl SecretsStore {
     fn read(&self, form: SecretsFileForm) -> Result<Secrets, SecretsError> {
         let path = self.file(form);
         let text = match form {
-            SecretsFileForm::Encrypted => {
-                self.decrypt(&plain_file::read_limited(path, MAX_FILE_BYTES).map_err(|error| io_error(path, error))?)?
-            }
+            SecretsFileForm::Encrypted => self.decrypt(
+                &plain_file::read_limited(path, MAX_FILE_BYTES).map_err(|error| io_error(path, error))?,
+            )?,
             SecretsFileForm::Plain => {
                 let mode =
                     fs::metadata(path).map_err(|error| io_error(path, error))?.permissions().mode() & 0o7777;

@@ -18,6 +18,7 @@ use super::error::{TransportError, unreachable_error};
 use super::handshake::{self, HostKeyGuard};
 use super::notes::ConnectionNotes;
 use super::pipe::BoxedStream;
+use super::proxy_command;
 use super::socket::{LowLatencySocket, TCP_CONNECT_TIMEOUT};
 use super::target::SshTarget;
 
@@ -85,6 +86,10 @@ impl Dialer {
 
     /// Opens a byte stream to the SSH port of `target`, without starting the SSH protocol.
     pub(super) async fn open_stream(&self, target: &SshTarget) -> Result<BoxedStream, TransportError> {
+        if let Some(command) = &target.proxy_command {
+            let failure = |error| unreachable_error(target, &format!("cannot start ProxyCommand: {error}"));
+            return proxy_command::spawn(command).map_err(failure);
+        }
         let Some(via) = &target.via else { return Ok(Box::new(LowLatencySocket::connect(target).await?)) };
         let jump = self.jump_connection(via).await.map_err(|why| TransportError::Jump {
             node: target.name.clone(),

@@ -48,6 +48,7 @@ fn closed_connection_and_timeout_have_different_hints() {
         accept_new: false,
         connect_timeout: Duration::from_secs(1),
         via: None,
+        proxy_command: None,
     };
     let message = |why: &str| unreachable_error(&target, why).to_string();
     assert!(message("connection reset by peer").contains("sshd closed the connection"));

@@ -36,6 +36,7 @@ mod output;
 mod pin;
 mod pipe;
 mod probe;
+mod proxy_command;
 mod socket;
 pub mod ssh;
 mod sudo;

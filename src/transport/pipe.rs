@@ -1,4 +1,4 @@
-//! The byte stream that carries SSH: a TCP socket or a tunnel through a jump host.
+//! The byte stream that carries SSH: a TCP socket, a tunnel through a jump host, or a proxy command.
 
 use tokio::io::{AsyncRead, AsyncWrite};
 

@@ -26,13 +26,17 @@ pub struct SshTarget {
     pub connect_timeout: Duration,
     /// The jump host through which this host is reached, which may itself be behind another.
     pub via: Option<Arc<SshTarget>>,
+    /// A shell command that connects its standard input and output to the host, instead of a socket.
+    pub proxy_command: Option<String>,
 }
 
 impl SshTarget {
     /// Returns the chain of `user@address:port` hops that identifies a connection. Targets with the
     /// same route count as the same host.
     pub(super) fn route(&self) -> String {
-        let before = self.via.as_ref().map(|via| format!("{} > ", via.route())).unwrap_or_default();
+        let before = self.via.as_ref().map(|via| format!("{} > ", via.route()));
+        let before =
+            self.proxy_command.as_ref().map(|command| format!("{command} > ")).or(before).unwrap_or_default();
         format!("{before}{}@{}", self.user, self.peer())
     }
 
@@ -76,6 +80,7 @@ mod tests {
             accept_new: false,
             connect_timeout: Duration::ZERO,
             via: None,
+            proxy_command: None,
         };
         assert_eq!(target.peer(), "[fd00::1]:22");
         let behind = SshTarget { address: "n2".into(), via: Some(Arc::new(target.clone())), ..target };

@@ -69,6 +69,7 @@ async fn connect_to_hosts(cache: &Path) -> Result<BTreeMap<String, Arc<Connectio
         accept_new: false,
         connect_timeout: Duration::from_secs(10),
         via: None,
+        proxy_command: None,
     };
     let reached = connect(&HOSTS.map(target), &()).await;
     if reached.failed.is_empty() { Ok(reached.ok) } else { Err(format!("{:?}", reached.failed)) }

@@ -81,6 +81,7 @@ const EXEMPT_KEYS: &[(&str, &str)] = &[
     ("cluster.acknowledged_warnings", "which warnings are printed"),
     ("cluster.extends", "which file supplies further keys"),
     ("ssh.sudo", "how commands become root"),
+    ("ssh.config", "how commands log in"),
     ("ssh.key", "how commands log in"),
     ("ssh.known_hosts", "how commands know a host"),
     ("ssh.host_keys", "how commands know a host"),

@@ -96,6 +96,7 @@ impl TestSshd {
             accept_new: false,
             connect_timeout: SECONDS(5),
             via: None,
+            proxy_command: None,
         }
     }
 

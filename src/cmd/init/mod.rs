@@ -177,6 +177,7 @@ fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> Invento
     InventoryDraft {
         cluster: args.name.clone().unwrap_or(default_name),
         user: args.user.clone(),
+        ssh_config: args.ssh_config.as_deref().map(portable_path),
         subnet: Cidr::new(Ipv4Addr::UNSPECIFIED, 0),
         gateway: None,
         machines: machines.iter().enumerate().map(node).collect(),
@@ -188,6 +189,14 @@ fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> Invento
         recovery_recipient: args.recovery_recipient.clone(),
         found: None,
     }
+}
+
+/// Returns an absolute path with `~` for the home directory, so that it also fits colleagues.
+fn portable_path(path: &Path) -> String {
+    let path =
+        if path.starts_with("~") { path.to_owned() } else { std::path::absolute(path).unwrap_or_default() };
+    let below_home = std::env::home_dir().and_then(|home| path.strip_prefix(home).ok());
+    below_home.map_or_else(|| path.display().to_string(), |rest| format!("~/{}", rest.display()))
 }
 
 fn is_valid_name(text: &str) -> bool {

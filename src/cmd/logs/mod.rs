@@ -21,7 +21,7 @@ use tokio::time::sleep;
 use super::block_on;
 use crate::cli::{Globals, LogsArgs};
 use crate::component::pgbackrest::{TargetTime, cluster_zone};
-use crate::connection::connect;
+use crate::connection::targets::ssh_targets;
 use crate::error::{Exit, Failure, Reason};
 use crate::plan::{Selection, Selector};
 use crate::redact::redact_text;
@@ -58,10 +58,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &LogsArgs) -> Result<Exit, F
         host_width.ok_or_else(|| usage("none of the selected nodes runs these components".to_owned()))?;
     let timeline = Timeline { ui, workspace: &workspace, zone, host_width };
     block_on(async {
-        let (mut readers, keyring) = (Vec::new(), connect::load_keyring(&workspace).await?);
+        let (mut readers, targets) = (Vec::new(), ssh_targets(&workspace, &names).await?);
         for (host, source) in sources {
             let filter = JournalFilter { source, since, until, lines };
-            let target = connect::ssh_targets(&workspace, &[host], &keyring).pop();
+            let target = targets.iter().find(|target| target.name == host).cloned();
             readers.extend(target.map(|target| JournalReader::new(target, filter)));
         }
         timeline.print_existing(&mut readers, lines).await?;

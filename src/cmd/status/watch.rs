@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{exit_and_text, group_needs, observe_status};
 use crate::connection::connect;
+use crate::connection::targets::ssh_targets;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::{HostResults, now};
 use crate::report::ui::Ui;
@@ -17,10 +18,10 @@ pub(super) async fn run(ui: &Ui, workspace: &Workspace, seconds: u32) -> Result<
     let needs = group_needs(workspace);
     let names: Vec<&str> = needs.keys().map(String::as_str).collect();
     // The keys are loaded once, because loading them may prompt for a passphrase.
-    let keyring = connect::load_keyring(workspace).await?;
+    let targets = ssh_targets(workspace, &names).await?;
     let (mut reached, mut is_first) = (HostResults::default(), true);
     loop {
-        connect::reconnect_probers(workspace, &names, &keyring, &mut reached).await;
+        connect::reconnect_probers(workspace, &targets, &mut reached).await;
         let (records, text) = match observe_status(workspace, &reached, &needs, &()).await {
             Ok((status, exit)) => (vec![status.json()], exit_and_text(ui, &status, exit).1),
             Err(failure) if failure.reason == Reason::Unreachable && !is_first => {
