@@ -44,6 +44,7 @@ mod observed;
 mod operator;
 mod page;
 mod private_registry;
+mod progress;
 mod operator_dir;
 mod runner;
 mod measurement_file;
@@ -68,6 +69,8 @@ HACLUSTER_LAB=full      include the slow drills
 HACLUSTER_LAB=vagrant   use virtual machines, and skip drills that Vagrant cannot run
 HACLUSTER_LAB_SLOWER=5  multiply all time limits, for emulated machines
 HACLUSTER_LAB_KEEP=1    leave the lab running at the end
+HACLUSTER_LAB_SHARD=2/6 run the second of six parts, in one lab
+HACLUSTER_LAB_RESULTS=F append the results to F, and do not repeat drills that passed at this commit
 HACLUSTER_LAB_TIMES=3   repeat each drill
 HACLUSTER_LAB_RECORD=1  add the measurements to tests/lab/measurements.toml
 HACLUSTER_LAB_FROM=DIR  start from the snapshot of a kept lab; DIR contains its secrets
@@ -119,7 +122,11 @@ fn run_selected_drills(names: &[String]) {
     let is_selected =
         |d: &Drill| names.is_empty() || is_requested(d.name) || d.cases.iter().any(|case| is_requested(case));
     let (tier, mut lanes) = (selected_tier(names), drills::lanes().to_vec());
-    let is_full_run = names.is_empty() && tier == Tier::Full;
+    let shard = std::env::var("HACLUSTER_LAB_SHARD").ok();
+    if let Some(shard) = &shard {
+        lanes = vec![progress::shard(&lanes.concat(), shard).unwrap_or_else(|error| exit_with_error(&error))];
+    }
+    let is_full_run = names.is_empty() && tier == Tier::Full && shard.is_none();
     if !is_full_run || should_keep_lab() {
         lanes = vec![lanes.concat()];
     }

@@ -11,6 +11,7 @@ use crate::lab::can_run_containers;
 use crate::matrix;
 use crate::measurements;
 use crate::observed::{self, run_with_checks};
+use crate::progress;
 use crate::stage::{Stage, StartState};
 use crate::table::{self, verdict_label};
 
@@ -58,6 +59,12 @@ pub struct DrillResult {
     pub verdict: Verdict,
     /// The named measurements in seconds, for `docs/reference/guarantees.md`.
     pub measurements: Vec<(&'static str, f64)>,
+}
+
+impl DrillResult {
+    fn not_run(drill: Drill, verdict: Verdict, summary: String) -> Self {
+        Self { drill, summary, took: Duration::ZERO, verdict, measurements: Vec::new() }
+    }
 }
 
 /// Returns whether `HACLUSTER_LAB_KEEP=1` requests that the lab stay up after the run.
@@ -109,7 +116,20 @@ fn run_lanes_in_parallel(stages: Vec<Stage>, lanes: &[Vec<Drill>], tier: Tier) -
 
 /// Runs drills in sequence in one lab, and then shuts the lab down unless it is to be kept.
 fn run_lane(mut stage: Stage, drills: &[Drill], tier: Tier) -> Vec<DrillResult> {
-    let results = drills.iter().map(|drill| run_drill(&mut stage, *drill, tier)).collect();
+    let mut earlier: Vec<_> = drills.iter().map(|drill| progress::earlier_pass(drill.name)).collect();
+    // The last drill of a lane inspects the output of the others, so it runs again if any of them runs.
+    let runs =
+        |(drill, pass): (&Drill, &Option<String>)| pass.is_none() && skip_reason(drill, tier).is_none();
+    if drills.iter().zip(&earlier).any(runs) {
+        earlier[drills.len() - 1] = None;
+    }
+    let run = |(drill, pass): (&Drill, Option<String>)| match pass {
+        Some(summary) => {
+            DrillResult::not_run(*drill, Verdict::Passed, format!("in an earlier run: {summary}"))
+        }
+        None => run_drill(&mut stage, *drill, tier),
+    };
+    let results = drills.iter().zip(earlier).map(run).collect();
     if should_keep_lab() {
         println!("the lab stays up (HACLUSTER_LAB_KEEP=1); end it with tests/lab/lab down");
         println!("its cluster.toml and secrets.toml: {}", stage.workdir.path("").display());
@@ -121,13 +141,7 @@ fn run_lane(mut stage: Stage, drills: &[Drill], tier: Tier) -> Vec<DrillResult> 
 
 fn run_drill(stage: &mut Stage, drill: Drill, tier: Tier) -> DrillResult {
     if let Some(summary) = skip_reason(&drill, tier).map(str::to_owned) {
-        return DrillResult {
-            drill,
-            summary,
-            took: Duration::ZERO,
-            verdict: Verdict::Skipped,
-            measurements: Vec::new(),
-        };
+        return DrillResult::not_run(drill, Verdict::Skipped, summary);
     }
     let earlier_error = stage.setup_error().map(str::to_owned);
     let before = Instant::now();
@@ -155,7 +169,9 @@ fn run_drill(stage: &mut Stage, drill: Drill, tier: Tier) -> DrillResult {
     );
     let row =
         DrillResult { drill, summary, took, verdict, measurements: std::mem::take(&mut stage.measurements) };
-    measurements::record(&row).unwrap_or_else(|error| eprintln!("not recorded: {error}"));
+    progress::record(drill.name, verdict == Verdict::Passed, &row.summary)
+        .and(measurements::record(&row))
+        .unwrap_or_else(|error| eprintln!("not recorded: {error}"));
     row
 }
 
