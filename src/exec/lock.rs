@@ -29,9 +29,8 @@ pub(super) fn new_run_id() -> String {
 
 /// Returns the description of this process that other runs show when they find a host locked.
 pub(super) fn describe_holder(command: &str, run: &str) -> String {
-    let read_trimmed = |path: &str| std::fs::read_to_string(path).unwrap_or_default().trim().to_owned();
     let user = std::env::var("USER").unwrap_or_else(|_| "someone".to_owned());
-    let machine = read_trimmed("/proc/sys/kernel/hostname");
+    let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
     format!("{user} on {machine}, hacluster {command}, run {run}, process {}", std::process::id())
 }
 

@@ -6,7 +6,6 @@
 
 use std::env;
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -128,7 +127,7 @@ fn path_error(path: &Path, cause: &dyn std::fmt::Display) -> Failure {
 }
 
 fn is_root() -> bool {
-    fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0)
+    rustix::process::geteuid().is_root()
 }
 
 fn print_crontab_entry(ui: &Ui, cluster: &str, job: &Job, args: &TimerArgs) -> Result<(), Failure> {

@@ -1,7 +1,7 @@
 //! `secrets edit`: opens the secret values in an editor.
 //!
 //! The plaintext is written only to a memory-backed file system, and is deleted when the editor
-//! exits.
+//! exits. macOS has no such file system, so there the user's private temporary directory is used.
 
 use std::fs::{self, File};
 use std::io::{self, IsTerminal as _};
@@ -96,6 +96,7 @@ impl ScratchDir {
         let all = [runtime, Some(PathBuf::from("/dev/shm"))].into_iter().flatten();
         let memory: Vec<PathBuf> = all
             .filter(|dir| dir.canonicalize().is_ok_and(|dir| dir.is_dir() && is_memory_backed(&mounts, &dir)))
+            .chain(cfg!(target_os = "macos").then(std::env::temp_dir))
             .collect();
         for parent in &memory {
             remove_stale_scratch_dirs(parent);
@@ -131,13 +132,13 @@ impl Drop for ScratchDir {
 
 /// Deletes the scratch directories that a killed `secrets edit` left behind. Such a directory is not locked.
 fn remove_stale_scratch_dirs(memory: &Path) {
-    let uid = fs::metadata("/proc/self").map(|own| own.uid()).ok();
+    let uid = rustix::process::geteuid().as_raw();
     for path in memory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()) {
         let has_prefix = path
             .file_name()
             .is_some_and(|name| name.as_encoded_bytes().starts_with(SCRATCH_PREFIX.as_bytes()));
         // `/dev/shm` is world-writable, so check that each entry is a directory that this user owns.
-        let is_own_dir = |found: fs::Metadata| found.is_dir() && Some(found.uid()) == uid;
+        let is_own_dir = |found: fs::Metadata| found.is_dir() && found.uid() == uid;
         if has_prefix
             && fs::symlink_metadata(&path).is_ok_and(is_own_dir)
             && File::open(&path).is_ok_and(|dir| dir.try_lock().is_ok())
