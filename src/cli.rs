@@ -291,6 +291,11 @@ pub enum Command {
         /// The shell to generate the script for.
         shell: Shell,
     },
+    /// Write a man page for each command into a directory.
+    Man {
+        /// The directory, which is created if necessary.
+        directory: PathBuf,
+    },
 }
 
 #[cfg(test)]

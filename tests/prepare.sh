@@ -68,6 +68,14 @@ tool() {
     PATH=$root/bin:$PATH
 }
 
+# prebuilt_tool NAME VERSION SHA256: installs a program from conda-forge once, and adds only that program to PATH.
+prebuilt_tool() {
+    local root=${HACLUSTER_TOOLS:-$HOME/.cache/hacluster-tools}/$1-$2
+    tests/program "$root/environment" "$@" || return
+    ln -sf "$root/environment/bin/$1" "$root/"
+    PATH=$root:$PATH
+}
+
 # Puts promtool into PATH. The package is only unpacked, because on Debian 12 it would start a Prometheus server.
 unpack_promtool() {
     local root=${HACLUSTER_TOOLS:-$HOME/.cache/hacluster-tools}/promtool

@@ -17,7 +17,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
     ("Operate Redis", &["redis"]),
     ("Manage nodes", &["node", "patch", "hosts", "ssh", "exec"]),
     ("Manage credentials", &["output", "secrets", "kubeconfig"]),
-    ("Reference", &["explain", "graph", "render", "schema", "completions"]),
+    ("Reference", &["explain", "graph", "render", "schema", "completions", "man"]),
 ];
 
 /// Replaces the flat command list in the help of `root` with [`GROUPS`].

@@ -29,6 +29,7 @@ mod kubeconfig;
 mod leader;
 mod lock;
 mod logs;
+mod man;
 mod node;
 mod output;
 mod patch;
@@ -161,6 +162,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Rollback { run, auto_approve } => rollback::run(ui, globals, run.as_deref(), *auto_approve),
         Command::Schema => explain::keys::print_schema(ui, globals),
         Command::Completions { shell } => completions::run(ui, *shell),
+        Command::Man { directory } => man::run(directory),
     }
 }
 

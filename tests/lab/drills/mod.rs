@@ -51,6 +51,7 @@ mod host;
 mod idempotent;
 mod import;
 mod init;
+mod install;
 mod k3s;
 mod k3s_bundled;
 mod k3s_hardened;
@@ -174,6 +175,7 @@ const FIRST_LANE: &[&[Drill]] = &[
 const SECOND_LANE: &[&[Drill]] = &[
     reset::DRILLS,
     init::FRESH,
+    install::DRILLS,
     docs_quick_start::DRILLS,
     releases::UPGRADES,
     adopt::DRILLS,
