@@ -29,10 +29,18 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
     roles.retain(|role| !agent || !is_server_role(role));
     let kubernetes = agent || roles.contains(&"k3s");
     roles.retain(|role| kubernetes || !IN_KUBERNETES.contains(role));
-    for component in tables.catalog.components() {
-        let is_default = || is_placed_on(component, tables, node, &roles);
-        if explicit(component.name).unwrap_or_else(is_default) {
-            roles.push(component.name);
+    // A component can be placed by the role of a later component, so repeat until no role is added.
+    let mut count = 0;
+    while count != roles.len() {
+        count = roles.len();
+        for component in tables.catalog.components() {
+            if roles.contains(&component.name) {
+                continue;
+            }
+            let is_default = || is_placed_on(component, tables, node, &roles);
+            if explicit(component.name).unwrap_or_else(is_default) {
+                roles.push(component.name);
+            }
         }
     }
     roles
@@ -73,6 +81,12 @@ mod tests {
 
     fn read(more: &str) -> Inventory {
         parse("seed.toml", format!("{BASE_INVENTORY}{more}").as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn a_component_follows_a_role_that_sorts_after_it() {
+        let hosts = read("dumps = { hosts = [\"@redis\"], recipients = [\"age1x\"] }").hosts();
+        assert_eq!(Vec::from_iter(hosts.iter().map(|host| host.has("dumps"))), [true, true, false]);
     }
 
     #[test]
