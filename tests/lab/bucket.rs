@@ -40,7 +40,12 @@ impl S3Server {
         );
         stage.workdir.write("bucket/login.json", &login)?;
         let path_of = |name: &str| dir.join(name).to_string_lossy().into_owned();
+        // The server's parts connect through sockets in /tmp, which the server of another lab would take over.
         let args = [
+            "unshare".to_owned(),
+            "--mount".to_owned(),
+            repository_root().join("tests/lab/private_tmp.sh").to_string_lossy().into_owned(),
+            path_of(""),
             weed,
             "server".to_owned(),
             "-s3".to_owned(),
