@@ -184,6 +184,14 @@ fn lab_with(from: &str, to: &str) -> Cluster {
 }
 
 #[test]
+fn a_unit_that_its_condition_excludes_is_not_notified() {
+    let cluster = Cluster::from_inventory(example_inventory("two-servers.toml"));
+    let files = cluster.resources.iter().filter(|file| file.id.to_string().ends_with("coolify/compose.yaml"));
+    let notified: Vec<_> = files.map(|file| (file.host().unwrap(), file.notifies.len())).collect();
+    assert_eq!(notified, [("server1", 1), ("server2", 0)]);
+}
+
+#[test]
 fn every_example_inventory_expands_and_renders() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("inventories");
     let names = dir.read_dir().unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());

@@ -227,22 +227,20 @@ impl<'a> Expansion<'a> {
         for (name, _) in &instance.step.notify {
             let Some(target) = instance.playbook.steps().iter().find(|s| &s.name == name) else { continue };
             let StepKind::One(Kind::Unit(unit)) = &target.kind else { continue };
-            // Skip a unit whose `when` condition excludes this node.
-            if !target.uses_item
-                && !self.is_enabled(target.when.as_ref(), &target.location.source, &instance.context)?
-            {
-                continue;
-            }
-            if target.uses_item && instance.item.is_none() {
+            let contexts = if target.uses_item && instance.item.is_none() {
                 // If the unit is declared once per `each` item and the notifying step is not, notify the
                 // units of all items.
                 let playbook = instance.playbook;
-                for item in self.each_items(playbook.each.as_ref(), &playbook.source, &instance.context)? {
-                    let context = with_item(&item, &instance.context);
+                let items = self.each_items(playbook.each.as_ref(), &playbook.source, &instance.context)?;
+                items.iter().map(|item| with_item(item, &instance.context)).collect()
+            } else {
+                vec![instance.context.clone()]
+            };
+            for context in contexts {
+                // Skip a unit whose `when` condition excludes this node or item.
+                if self.is_enabled(target.when.as_ref(), &target.location.source, &context)? {
                     found.push(self.fill::<Unit>(unit, &target.location, &context)?);
                 }
-            } else {
-                found.push(self.fill::<Unit>(unit, &target.location, &instance.context)?);
             }
         }
         Ok(found)

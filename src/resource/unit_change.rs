@@ -43,7 +43,7 @@ impl UnitChange<'_> {
         }
         calls.extend(self.min_healthy.map(|seconds| format!("hac_min_healthy {seconds}")));
         calls.extend(self.systemctl_verb().map(|verb| match (verb, self.health_check) {
-            ("stop", _) => format!("systemctl stop {name}"),
+            ("stop", _) => format!("systemctl stop {name}\nhac_paid {name}"),
             (_, None) => format!("hac_act {verb} {name}"),
             (_, Some((seconds, check))) => format!("hac_act {verb} {name} {seconds} {}", quote(check)),
         }));
