@@ -53,7 +53,7 @@ pub(super) fn check_compose(stage: &mut Stage) -> Result {
     stage.workdir.write("templates/wiki.yaml", PROJECT)?;
     stage.workdir.edit("[firewall]\n", TABLE)?;
     let key = stage.lab.sh("node1", &format!("ssh-keygen -yf {COOLIFY_KEY}"))?;
-    stage.workdir.edit("[coolify]\n", &format!("[coolify]\npublic_key = {key:?}\n"))?;
+    stage.workdir.edit("[coolify]\n", &format!("[coolify]\npublic_key = {:?}\n", key.trim()))?;
     apply(stage)?;
     stage.workdir.write("templates/wiki.yaml", &PROJECT.replace("web:1.0", "web:9.9"))?;
     expect_failed_apply(stage, &["manifest unknown"])?;
@@ -87,7 +87,7 @@ pub(super) fn check_compose(stage: &mut Stage) -> Result {
 
 fn check_wiki_data(stage: &Stage) -> Result {
     let restored = stage.lab.sh("node2", &format!("{IN_WIKI} 'cat /pages/a /files/b'"))?;
-    ensure!(restored == "it's \"$HOME\" \\n #\n".repeat(2).trim_end(), "restored {restored:?}");
+    ensure!(restored == "it's \"$HOME\" \\n #\n".repeat(2), "restored {restored:?}");
     Ok(())
 }
 
