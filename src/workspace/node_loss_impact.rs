@@ -1,10 +1,10 @@
-//! Describes the loss of each node for its alert, from the analysis behind `explain faults`.
+//! Describes the loss of each node and failure domain for its alert, from the analysis behind `explain faults`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::inventory::{Host, Inventory};
+use crate::inventory::{FailureDomain, Host, Inventory};
 use crate::registry::sections::{fault_tolerance, outcomes_without};
-use crate::report::faults::ServicePlacement;
+use crate::report::faults::{FaultsReport, ServicePlacement};
 use crate::report::host_loss::HostLossReport;
 
 /// The number of nodes above which second failures are not analysed, because there are too many pairs.
@@ -14,15 +14,7 @@ const MAX_NODES_FOR_PAIRS: usize = 12;
 pub(crate) fn by_node(inventory: &Inventory) -> BTreeMap<String, String> {
     let hosts = inventory.hosts();
     let faults = fault_tolerance(inventory, placements(inventory, &hosts));
-    let effects = |lost: Vec<&str>| -> Vec<String> {
-        let report =
-            HostLossReport { faults: &faults, outcomes: outcomes_without(inventory, &lost), hosts: lost };
-        // A component with a quorum has a second row, in lower case, that only lists its nodes.
-        let mut seen = BTreeSet::new();
-        let rows = report.rows().into_iter().filter(|[component, _]| seen.insert(component.to_lowercase()));
-        let rows = rows.filter(|[_, effect]| effect != "nothing changes");
-        rows.map(|[component, effect]| format!("{component}: {effect}")).collect()
-    };
+    let effects = |lost: Vec<&str>| effects_of_loss(inventory, &faults, lost);
     let describe = |host: &Host| {
         let now = effects(vec![&host.name]);
         let mut lines = vec![format!("Without {}:", host.name)];
@@ -40,6 +32,26 @@ pub(crate) fn by_node(inventory: &Inventory) -> BTreeMap<String, String> {
         (host.name.clone(), lines.join("\n"))
     };
     hosts.iter().map(describe).collect()
+}
+
+/// Returns the effect of losing each failure domain, by a name such as `site=fsn`.
+pub(crate) fn by_domain(inventory: &Inventory) -> BTreeMap<String, String> {
+    let faults = fault_tolerance(inventory, placements(inventory, &inventory.hosts()));
+    let describe = |domain: &FailureDomain| {
+        let mut lines = vec![format!("Without {domain}:")];
+        lines.extend(effects_of_loss(inventory, &faults, domain.host_names()));
+        (format!("{}={}", domain.kind, domain.name), lines.join("\n- "))
+    };
+    inventory.failure_domains().iter().map(describe).collect()
+}
+
+fn effects_of_loss(inventory: &Inventory, faults: &FaultsReport, lost: Vec<&str>) -> Vec<String> {
+    let report = HostLossReport { faults, outcomes: outcomes_without(inventory, &lost), hosts: lost };
+    // A component with a quorum has a second row, in lower case, that only lists its nodes.
+    let mut seen = BTreeSet::new();
+    let rows = report.rows().into_iter().filter(|[component, _]| seen.insert(component.to_lowercase()));
+    let rows = rows.filter(|[_, effect]| effect != "nothing changes");
+    rows.map(|[component, effect]| format!("{component}: {effect}")).collect()
 }
 
 /// Returns the nodes of each component that has a `hosts` setting.
@@ -63,5 +75,14 @@ mod tests {
         let inventory =
             crate::inventory::parse("lab.toml", include_bytes!("../../inventories/lab.toml")).unwrap();
         insta::assert_snapshot!(by_node(&inventory)["node1"]);
+    }
+
+    #[test]
+    fn a_domain_is_assessed_with_all_its_nodes_lost() {
+        let text = include_str!("../../inventories/lab.toml")
+            .replace(".101\"", ".101\"\nhypervisor = \"pve\"")
+            .replace("etcd_members = 2", "etcd_members = 2\nhypervisor = \"pve\"");
+        let impacts = by_domain(&crate::inventory::parse("lab.toml", text.as_bytes()).unwrap());
+        assert!(impacts["hypervisor=pve"].contains("PostgreSQL: no writes"), "{impacts:?}");
     }
 }

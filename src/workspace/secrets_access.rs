@@ -42,6 +42,8 @@ pub(crate) fn template_context(inventory: &Inventory, secrets: Option<&Secrets>)
     if inventory.is_monitored() {
         context["computed"]["node_loss_impact"] =
             serde_json::json!(super::node_loss_impact::by_node(inventory));
+        context["computed"]["domain_loss_impact"] =
+            serde_json::json!(super::node_loss_impact::by_domain(inventory));
     }
     context
 }

@@ -120,7 +120,9 @@ fn seconds_of(duration: &str) -> u64 {
 #[test]
 fn every_alert_fires_and_stays_silent() {
     let variants = [
-        rules_with("'monitoring.probes' = ['https://example.org']"),
+        rules_with(
+            "'monitoring.probes' = ['https://example.org']\n'node.power_feed' = 'a'\n'truenas.power_feed' = 'a'",
+        ),
         rules_with("'redis.persistence' = 'cache'\n'sentinel.enabled' = false"),
         rules_with("'postgres.synchronous' = true\n'truenas.failover_priority' = 0"),
     ];
