@@ -26,10 +26,13 @@ fn vagrant_settings(inventory: &Path, key: &str) -> String {
 }
 
 /// Returns the inventories that users may start machines for. The lab's inventories are excluded
-/// because they use the lab's own SSH key.
+/// because they use the lab's own SSH key, and so are those whose nodes Proxmox creates.
 fn inventories() -> Vec<PathBuf> {
     let all = fs::read_dir(root().join("inventories")).unwrap().map(|entry| entry.unwrap().path());
     let is_for_users = |path: &PathBuf| !path.file_name().unwrap().to_string_lossy().starts_with("lab");
+    let uses_proxmox =
+        |path: &PathBuf| fs::read_to_string(path).is_ok_and(|text| text.contains("[[proxmox]]"));
+    let all = all.filter(|path| !uses_proxmox(path));
     all.filter(is_for_users).chain([root().join("vagrant/cluster.toml")]).collect()
 }
 

@@ -17,7 +17,12 @@ const EXTRA_TABLES: &str = r#"
 limits = { hosts = 4 }
 packages = { versions = { chrony = "4.6" } }
 pgbouncer = { enabled = true }
-haproxy = { enabled = true }
+haproxy = { enabled = true, local = true }
+pgcat = { enabled = true, hosts = ["node3"], port = 6433 }
+geodns = { enabled = true, addresses = ["192.0.2.1"] }
+gdnsd = { enabled = true, hosts = ["node3"] }
+route53 = { enabled = true }
+cloudflare_dns = { enabled = true }
 docker = { enabled = true }
 secrets = { external = [{ name = "outside", env = "OUTSIDE" }] }
 compose = { enabled = true, file = "metallb/pool.yaml.j2" }
@@ -209,7 +214,11 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 16] = [
+const SECRET_NAMES: [&str; 20] = [
+    "cloudflare_dns-api_token",
+    "route53-access_key",
+    "route53-secret_key",
+    "pgcat-admin_password",
     "traces-password",
     "logs-password",
     "grafana-password",

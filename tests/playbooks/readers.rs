@@ -14,6 +14,7 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "redis/redis.conf.j2" | "cloudflare/login.j2" | "monitoring/client.curl.j2" => {
             by_line(backslash_words)
         }
+        "pgcat/pgcat.toml.j2" => yaml(&serde_json::to_string(&text.parse::<toml::Table>().unwrap()).unwrap()),
         "compose/env.j2" => by_line(dotenv),
         "kamal/authorized_keys.j2" => by_line(|line| vec![line.to_owned()]),
         // Parse each line twice, because Sentinel rewrites its configuration without quotes and reads it

@@ -111,8 +111,11 @@ pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Loss
         return vec![LossOutcome { component: "postgres", description: pair_outcome(inventory).to_owned() }];
     }
     let has_primary = has_primary_without(inventory, lost);
-    let proxies =
-        [("pgbouncer", "unusable: there is no primary"), ("haproxy", "no writes: there is no primary")];
+    let proxies = [
+        ("pgbouncer", "unusable: there is no primary"),
+        ("haproxy", "no writes: there is no primary"),
+        ("pgcat", "no writes: there is no primary"),
+    ];
     let proxies = proxies.into_iter().filter(|(name, _)| !has_primary && remains(name));
     let restriction = synchronous_restriction_without(inventory, lost).filter(|_| has_primary);
     let postgres =

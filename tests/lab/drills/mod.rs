@@ -45,6 +45,7 @@ mod drift_table;
 mod drift_timer;
 mod faults;
 mod rolling_degraded;
+mod geodns;
 mod growth;
 mod hand_back;
 mod host;
@@ -105,6 +106,7 @@ mod address_conflicts;
 mod switchover;
 mod synchronous;
 mod telemetry;
+mod three_sites;
 mod timescaledb;
 mod diagnostics;
 mod restore_tests;
@@ -196,6 +198,8 @@ const SECOND_LANE: &[&[Drill]] = &[
     truenas::DRILLS,
     redis_standby::DRILLS,
     vendor_repository::DRILLS,
+    geodns::DRILLS,
+    three_sites::DRILLS,
     monitoring::DRILLS,
     telemetry::DRILLS,
     dirty::DRILLS,
