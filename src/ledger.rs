@@ -154,12 +154,14 @@ impl OwnedResource {
     /// resource cannot be removed.
     pub fn new(resource: &Resource, change: &Change, have: Option<&Fields>) -> Option<Self> {
         let is_sysctl = matches!(resource.kind, Kind::Sysctl(_));
+        // A member without data is removed like any other unit.
+        let is_stateless = resource.group_member().is_some_and(|member| member.commands.has_data.is_none());
         Some(Self {
             kind: resource.kind.removal_record()?,
             playbook: resource.playbook.to_string(),
             before: is_preexisting(&resource.kind, change),
             was: have.filter(|_| is_sysctl).and_then(|have| have.get("value").cloned()),
-            group: resource.group.filter(|_| resource.rolling && !resource.guest),
+            group: resource.group.filter(|_| resource.rolling && !resource.guest && !is_stateless),
             item: resource.item.clone(),
             notifies: resource.notifies.clone(),
         })

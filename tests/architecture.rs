@@ -188,7 +188,8 @@ fn every_file_has_a_module_comment() {
 }
 
 /// The names of the managed products, and names derived from them.
-const PRODUCTS: [&str; 8] = ["etcd", "patroni", "postgres", "pgdg", "keepalived", "haproxy", "redis", "k3s"];
+const PRODUCTS: [&str; 10] =
+    ["consul", "nomad", "etcd", "patroni", "postgres", "pgdg", "keepalived", "haproxy", "redis", "k3s"];
 
 /// The engine is independent of all products, so adding a product changes none of its files.
 #[test]

@@ -8,6 +8,7 @@
 mod alerts;
 mod backup;
 mod certificate_names;
+mod consul_nomad;
 mod dashboards;
 mod databases;
 mod declarations;
@@ -155,7 +156,7 @@ pub(crate) fn inventory_with_every_component() -> String {
     // A registry password is a secret that the user must enter first.
     inventory["k3s"].as_table_mut().unwrap().remove("registry");
     // These tables need cluster.lock.
-    inventory.retain(|table, _| !["logs", "traces"].contains(&table));
+    inventory.retain(|table, _| !["consul", "logs", "nomad", "traces"].contains(&table));
     inventory.to_string()
 }
 

@@ -75,6 +75,11 @@ fn hosts_and_script<'w>(
         });
     }
     Ok(match DockerApp::all(&workspace.inventory).iter().find(|app| app.name() == name) {
+        Some(app) if app.is_on_nomad => {
+            let exec =
+                format!("/usr/local/sbin/nomad alloc exec -i=false -t=false -job app-{name} {command}");
+            (hosts(&|host| host.has("nomad")), exec)
+        }
         Some(app) => {
             (hosts(&|host| app.runs_on(host)), format!("/usr/local/sbin/hacluster-app exec {name} {command}"))
         }

@@ -39,6 +39,7 @@ fn topology(workspace: &Workspace) -> Topology {
         quorum("etcd", &inventory.votes()),
         quorum("Kubernetes", &of_role("k3s")),
         quorum("Sentinel", &of_role("sentinel")),
+        quorum("Nomad", &of_role("nomad_server")),
         backups(inventory, hosts),
     ];
     let vips = routers.iter().map(|router| vrrp_vip(inventory, hosts, router));

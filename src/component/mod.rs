@@ -13,6 +13,7 @@
 pub(crate) mod alertmanager;
 pub(crate) mod app;
 pub mod cloudflare;
+pub(crate) mod consul;
 pub(crate) mod docker;
 pub(crate) mod edge;
 pub mod etcd;
@@ -23,6 +24,7 @@ pub(crate) mod peer_probe;
 pub mod ingress;
 pub mod k3s;
 pub(crate) mod keepalived;
+pub mod nomad;
 pub mod patroni;
 pub mod peers;
 pub mod pgbackrest;

@@ -11,6 +11,7 @@
 
 mod expansion;
 mod fill;
+mod group;
 mod monitoring;
 mod outputs;
 
@@ -23,6 +24,7 @@ use minijinja::context;
 use minijinja::value::{Serde, Value};
 use serde_json::Value as Json;
 
+use crate::facts::group_member::GroupMember;
 use crate::facts::{Facts, Needs, View};
 use crate::group::GroupId;
 use crate::playbook::{Once, Phase, Playbook};
@@ -95,6 +97,12 @@ impl Resource {
     /// resources.
     pub fn makes_member(&self) -> bool {
         !self.guest && self.kind.manage().creates_member()
+    }
+
+    /// Returns the member of a declared group that this resource runs.
+    pub fn group_member(&self) -> Option<&GroupMember> {
+        let Kind::Unit(unit) = &self.kind else { return None };
+        unit.member.as_deref()
     }
 
     /// Returns the resource's node, or `None` if the step runs once per cluster.
@@ -227,6 +235,7 @@ pub fn expand(
         }
     }
     Problems::check(problems)?;
+    group::assign_declared_groups(&mut work, playbooks, hosts)?;
     work.resources.shrink_to_fit();
     propagate_confirmation(&mut work.resources);
     attach_managed_files(&mut work.resources);

@@ -10,6 +10,7 @@
 //! pending restarts and ledger are part of every probe, and parsing fails without them.
 
 mod hardware;
+pub mod group_member;
 mod holder;
 mod host;
 mod identity;

@@ -1,12 +1,14 @@
-//! The identifier by which playbooks and ledgers refer to a group. `registry::groups` defines its values.
+//! The identifier by which playbooks and ledgers refer to a group. `registry::groups` lists the
+//! built-in groups.
 
 use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Deref;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Group;
+use super::declared::DeclaredGroup;
 use crate::facts::View;
 
 /// Identifies one group of the cluster, and dereferences to its [`Group`] implementation.
@@ -16,6 +18,37 @@ pub struct GroupId(&'static dyn Group);
 impl GroupId {
     pub(crate) const fn new(group: &'static dyn Group) -> Self {
         Self(group)
+    }
+
+    /// Returns the built-in group of this name, or else the group that a playbook declares.
+    pub fn named(name: &str) -> Self {
+        let built_in = Self::ALL.into_iter().find(|group| group.name() == name);
+        built_in.unwrap_or_else(|| Self(DeclaredGroup::intern(name)))
+    }
+
+    /// Returns the declared groups that have a probed member.
+    pub fn declared(view: &View) -> Vec<Self> {
+        view.services.declared.keys().map(|name| Self::named(name)).collect()
+    }
+
+    /// Returns the built-in groups, followed by the declared groups that have a probed member.
+    pub fn all(view: &View) -> Vec<Self> {
+        Self::ALL.into_iter().chain(Self::declared(view)).collect()
+    }
+
+    pub fn is_built_in(self) -> bool {
+        Self::ALL.contains(&self)
+    }
+
+    /// Returns the independent group of the members that have this `partition`.
+    #[must_use]
+    pub fn partition(self, label: &str) -> Self {
+        Self::named(&format!("{}@{label}", self.name()))
+    }
+
+    /// Returns whether the group is one of several independent groups of a service.
+    pub fn is_partition(self) -> bool {
+        self.name().contains('@')
     }
 
     /// Returns the hosts that run the leader of a client-facing group. Clients immediately notice
@@ -45,7 +78,8 @@ impl Eq for GroupId {}
 impl Ord for GroupId {
     fn cmp(&self, other: &Self) -> Ordering {
         let index = |group: &Self| Self::ALL.iter().position(|other_group| other_group == group);
-        index(self).cmp(&index(other))
+        let key = |group: &Self| (index(group).unwrap_or(usize::MAX), group.name());
+        key(self).cmp(&key(other))
     }
 }
 
@@ -69,11 +103,6 @@ impl Serialize for GroupId {
 
 impl<'de> Deserialize<'de> for GroupId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let name = String::deserialize(deserializer)?;
-        let known = || Self::ALL.map(|group| group.name()).join("`, `");
-        let found = Self::ALL.into_iter().find(|group| group.name() == name);
-        found.ok_or_else(|| {
-            de::Error::custom(format!("unknown variant `{name}`, expected one of `{}`", known()))
-        })
+        String::deserialize(deserializer).map(|name| Self::named(&name))
     }
 }

@@ -1,9 +1,9 @@
-//! Replicated groups (etcd, Patroni and K3s) and the rules for disrupting their members safely.
+//! Replicated groups and the rules for disrupting their members safely.
 //!
 //! The [`Group`] trait is the engine's only view of a clustered service. It reports whether the
 //! group and its members are healthy, which member leads, and in which order hosts are restarted.
 //! Each product implements the trait in its own directory under `component`, and `registry::groups`
-//! gives each implementation a [`GroupId`].
+//! gives each implementation a [`GroupId`]. `declared` implements it for the groups that playbooks declare.
 //!
 //! Before the executor disrupts a member, it checks with the group. A [`Refusal`] explains why the
 //! disruption is unsafe now, and a [`Handover`] names the member that must take over as leader
@@ -12,6 +12,7 @@
 //! Every method is a pure function of the cluster [`View`]. The planner can therefore simulate a
 //! rolling restart with the same rules that the executor follows.
 
+mod declared;
 mod handover;
 mod id;
 mod refusal;
@@ -84,6 +85,11 @@ pub trait Group: Sync {
     /// Returns whether the member on `host` is healthy. If the host runs several members, `member`
     /// selects one.
     fn is_member_healthy(&self, host: &str, member: Option<&str>, view: &View) -> bool;
+
+    /// Returns whether the member on `host` runs, but cannot become healthy until other members start.
+    fn is_waiting_for_peers(&self, _host: &str, _view: &View) -> bool {
+        false
+    }
 
     /// Counts the votes for display, including members that only a peer could reach. Returns `None`
     /// if the group does not vote.

@@ -84,7 +84,14 @@ impl Catalog {
 
     /// Returns all role names, built-in and declared.
     pub fn roles(&self) -> impl Iterator<Item = &'static str> + Clone {
-        role::names().chain(self.components.iter().map(|component| component.name))
+        let of_settings = self.components.iter().flat_map(Declaration::setting_roles).map(|(_, role)| role);
+        role::names().chain(self.components.iter().map(|component| component.name)).chain(of_settings)
+    }
+
+    /// Returns the component whose setting assigns `role`. Any other role is returned unchanged.
+    pub(crate) fn role_owner<'r>(&self, role: &'r str) -> &'r str {
+        let assigns = |component: &&Declaration| component.setting_roles().any(|(_, own)| own == role);
+        self.components.iter().find(assigns).map_or(role, |component| component.name)
     }
 
     /// Returns all listening ports, built-in and declared.

@@ -35,7 +35,7 @@ pub(super) fn component_of(role: &str) -> &str {
 
 /// Returns true if the inventory enables the component that `role` belongs to.
 pub(crate) fn is_enabled(tables: &Tables, role: &str) -> bool {
-    let role = component_of(role);
+    let role = component_of(tables.catalog.role_owner(role));
     BUILT_IN_COMPONENTS.iter().any(|(name, _, enabled)| *name == role && enabled(tables))
         || tables.enabled_components().any(|component| component.name == role)
         || (role == PKI && tables.is_needed(PKI))

@@ -80,6 +80,7 @@ fn add_applications(tables: &Tables, hosts: &[Host], computed: &mut Value) {
     let routes = if tables.has_built_in("edge") { Route::all(tables, hosts) } else { Vec::new() };
     computed["container_network"] = json!(tables.container_network());
     computed["docker_apps"] = DockerApp::all(tables).iter().map(|app| app.variables(hosts)).collect();
+    computed["nomad_apps"] = DockerApp::on_nomad(tables).iter().map(|app| app.variables(hosts)).collect();
     computed["cron_jobs"] = cron_jobs(tables);
     computed["ingress_apps"] = ingress_apps(tables);
     computed["edge_names"] = json!(routes.iter().flat_map(|route| &route.names).collect::<BTreeSet<_>>());
@@ -119,7 +120,7 @@ fn ingress_nodes<'h>(tables: &Tables, hosts: &'h [Host]) -> Vec<&'h str> {
 fn host_variables(tables: &Tables, host: &Host, hosts: &[Host], reservations: &[(&str, u64)]) -> Value {
     let mut value = to_json(host);
     value["ports"] = to_json(&ports(tables, host));
-    let apps = DockerApp::all(tables).into_iter().filter(|app| app.runs_on(host));
+    let apps = DockerApp::standalone(tables).into_iter().filter(|app| app.runs_on(host));
     value["apps"] = apps.map(|app| app.variables(hosts)).collect();
     value["reserved_memory"] = json!(reserved_memory(tables, host));
     value["sizing"] = to_json(&NodeSizing::of(tables, host, reservations));

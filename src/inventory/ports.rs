@@ -44,7 +44,7 @@ fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
     let port = |number: u16, service: String| {
         let path = match row.number {
             Number::Ssh => format!("{}.port", host.path),
-            _ => row.key().unwrap_or(row.on).to_owned(),
+            _ => row.key().unwrap_or_else(|| tables.catalog.role_owner(row.on)).to_owned(),
         };
         let settable = row.key().is_some();
         Port { name: row.name, number, protocol: row.protocol, service, path, on: row.on, settable }

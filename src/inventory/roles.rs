@@ -30,9 +30,19 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
     let kubernetes = agent || roles.contains(&"k3s");
     roles.retain(|role| kubernetes || !IN_KUBERNETES.contains(role));
     for component in tables.catalog.components() {
-        let is_default = || is_placed_on(component, tables, node, &roles);
+        let table = tables.of(component);
+        let is_selected = |key: &str| {
+            let mut selectors = table[key].as_array().into_iter().flatten().filter_map(|word| word.as_str());
+            component.is_enabled_by(table) && selectors.any(|word| selects(word, node, &roles))
+        };
+        let assigned = component
+            .setting_roles()
+            .filter(|(key, role)| explicit(role).unwrap_or_else(|| is_selected(key)));
+        let assigned: Vec<_> = assigned.map(|(_, role)| role).collect();
+        let is_default = || !assigned.is_empty() || is_placed_on(component, tables, node, &roles);
         if explicit(component.name).unwrap_or_else(is_default) {
             roles.push(component.name);
+            roles.extend(assigned);
         }
     }
     roles
@@ -41,15 +51,22 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
 /// Returns true if `component` is placed on a node that already has `roles`.
 fn is_placed_on(component: &Declaration, tables: &Tables, node: &NodeAttributes<'_>, roles: &[&str]) -> bool {
     let table = tables.of(component);
-    let belongs = |word: &str| roles.contains(&word) || node.tags.iter().any(|tag| &**tag == word);
-    let named = |word: &str| word.strip_prefix('@').map_or(&**node.name == word, belongs);
+    let named = |word: &str| selects(word, node, roles);
     component.is_enabled_by(table)
         && Declaration::names(table, named).unwrap_or_else(|| match component.placement {
             Placement::All => true,
             Placement::Nodes => !node.is_nas,
             Placement::First(count) => !node.is_nas && node.index < count,
-            Placement::With(word) => belongs(word),
+            Placement::With(word) => has_role_or_tag(word, node, roles),
         })
+}
+
+fn selects(selector: &str, node: &NodeAttributes<'_>, roles: &[&str]) -> bool {
+    selector.strip_prefix('@').map_or(&**node.name == selector, |word| has_role_or_tag(word, node, roles))
+}
+
+fn has_role_or_tag(word: &str, node: &NodeAttributes<'_>, roles: &[&str]) -> bool {
+    roles.contains(&word) || node.tags.iter().any(|tag| &**tag == word)
 }
 
 #[cfg(test)]

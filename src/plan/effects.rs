@@ -104,7 +104,7 @@ fn describe_group_steps(
     }
     let restarts = || assessed.iter().copied().filter(|a| a.has_pending_restart());
     let member = |a: &Assessment| resources[a.index].item.clone();
-    let last = restarts().find_map(|a| group.plan_handover(&a.host, Some(&member(a)?), view).ok()?);
+    let last = restarts().find_map(|a| group.plan_handover(&a.host, member(a).as_deref(), view).ok()?);
     let why = package_updates::restart_cause_suffix(restarts());
     let last =
         last.map(|h| format!(", {} last, after a {} to {}", h.from, h.operation, h.to)).unwrap_or_default();

@@ -31,7 +31,7 @@ pub(super) fn describe_removals(plan: &Plan, resources: &[Resource], view: &View
     let evictions = plan.changes().filter(|a| a.kind.manage().evicts_members());
     let evicted_ids: Vec<&str> =
         evictions.filter_map(|a| a.change.new_value("removes")).flat_map(str::split_whitespace).collect();
-    for group in GroupId::ALL.into_iter().filter(|group| !removed_groups.contains(group)) {
+    for group in GroupId::all(view).into_iter().filter(|group| !removed_groups.contains(group)) {
         let mut departed = Departures {
             members: evicted_ids.iter().map(|id| (*id).to_owned()).collect(),
             ..Departures::default()

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use super::model::{Playbook, Step, StepKind};
+use crate::group::GroupId;
 use crate::inventory::{Catalog, nearest};
 use crate::problem::Problem;
 use crate::resource::Kind;
@@ -107,4 +108,48 @@ pub(super) fn check_references(playbooks: &[Playbook]) -> Vec<Problem> {
         playbook.needs.iter().zip(&playbook.need_spans).map(move |(name, span)| (playbook, name, span))
     });
     needs.filter(|(_, name, _)| !names().any(|known| known == *name)).map(unknown).collect()
+}
+
+/// Checks the groups that the user's playbooks declare or refer to.
+pub(super) fn check_groups(playbooks: &[Playbook]) -> Vec<Problem> {
+    let check = |playbook: &Playbook| {
+        if let Some(table) = playbook.group_commands() {
+            let (message, help) = group_declaration_error(playbook)?;
+            return Some(Problem::error(&playbook.source, "HAC-E082", table.span(), message).help(help));
+        }
+        let name = playbook.group.filter(|group| !group.is_built_in())?.name();
+        let declaring =
+            playbooks.iter().filter(|other| other.group.is_some() && other.group_commands().is_some());
+        let mut known = GroupId::ALL.map(|group| group.name()).to_vec();
+        known.extend(declaring.map(|other| other.name.as_str()));
+        (!known.contains(&name)).then(|| {
+            let message = format!("no group is named {name:?}");
+            Problem::error(&playbook.source, "HAC-E082", playbook.group_span.clone(), message)
+                .help(format!("use one of {}, or declare the group in a [group] table", known.join(", ")))
+        })
+    };
+    playbooks.iter().filter(|playbook| !playbook.source.is_built_in).filter_map(check).collect()
+}
+
+/// Returns the message and the hint of an error in a playbook that has a `[group]` table.
+fn group_declaration_error(playbook: &Playbook) -> Option<(&'static str, String)> {
+    let commands = playbook.group_commands()?.get_ref();
+    let is_member = |step: &&Step| step.rolling && matches!(step.kind, StepKind::One(Kind::Unit(_)));
+    let members: Vec<&Step> = playbook.steps().iter().filter(is_member).collect();
+    let own = GroupId::named(&playbook.name);
+    if own.is_built_in() {
+        Some(("a built-in group cannot be declared again", "remove the [group] table".to_owned()))
+    } else if playbook.group != Some(own) {
+        Some((
+            "a declared group has the name of its playbook",
+            format!("set group = \"{own:?}\" in [playbook]"),
+        ))
+    } else if !matches!(members[..], [step] if !step.uses_item && step.once.is_none()) {
+        let help = "set `rolling = true` on exactly one `unit` step, without `each` or `once`";
+        Some(("a group needs one unit that runs its member on each node", help.to_owned()))
+    } else if commands.transfer.is_some() && commands.leader.is_none() {
+        Some(("`transfer` requires `leader`", "add a `leader` command, or remove `transfer`".to_owned()))
+    } else {
+        None
+    }
 }

@@ -90,6 +90,7 @@ pub fn read(files: &SourceFiles) -> Result<Vec<Playbook>, Problems> {
     }
     problems.extend(check::check_roles(&playbooks));
     problems.extend(check::check_references(&playbooks));
+    problems.extend(check::check_groups(&playbooks));
     Problems::check(problems)?;
     Ok(playbooks)
 }
@@ -103,6 +104,7 @@ pub fn built_in() -> Result<Vec<Playbook>, Problems> {
 pub fn parse(source: &std::sync::Arc<Source>) -> Result<Playbook, Problems> {
     let playbook = read::read_playbook(source)?;
     Problems::check(check::check_roles(std::slice::from_ref(&playbook)))?;
+    Problems::check(check::check_groups(std::slice::from_ref(&playbook)))?;
     Ok(playbook)
 }
 

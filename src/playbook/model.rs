@@ -6,10 +6,12 @@ use std::sync::{Arc, LazyLock};
 
 use arcstr::ArcStr;
 use serde::Deserialize;
+use toml::Spanned;
 
 use super::monitoring::Monitoring;
 use super::output::OutputDeclaration;
 use crate::alias::{Aliases, Scope};
+use crate::facts::group_member::GroupCommands;
 use crate::group::GroupId;
 use crate::release::{RELEASES, SystemSet};
 use crate::resource::Kind;
@@ -32,6 +34,7 @@ pub struct Playbook {
     pub barrier: bool,
     pub when: Option<(String, Range<usize>)>,
     pub group: Option<GroupId>,
+    pub group_span: Range<usize>,
     pub each: Option<(String, Range<usize>)>,
     /// A template with instructions for the operator, which `explain` prints.
     pub manual_steps: Option<(String, Range<usize>)>,
@@ -46,6 +49,7 @@ pub struct Playbook {
 #[derive(Debug)]
 pub(super) struct Body {
     pub(super) steps: Vec<Step>,
+    pub(super) group: Option<Spanned<GroupCommands>>,
     pub(super) diagnoses: Vec<Diagnosis>,
     pub(super) outputs: Vec<OutputDeclaration>,
     pub(super) monitoring: Monitoring,
@@ -65,6 +69,11 @@ impl Playbook {
         let playbooks = Aliases::built_in().former_names(Scope::Playbook, "", &self.name);
         let steps = self.body.aliases.former_names(Scope::Step, &format!("{}/", self.name), step);
         (playbooks.first().copied().unwrap_or(&self.name), steps.first().copied().unwrap_or(step))
+    }
+
+    /// Returns the `[group]` table, if the playbook declares a group.
+    pub fn group_commands(&self) -> Option<&Spanned<GroupCommands>> {
+        self.body.group.as_ref()
     }
 
     pub fn diagnoses(&self) -> &[Diagnosis] {

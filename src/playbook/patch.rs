@@ -76,6 +76,7 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
     let body = Body {
         steps,
         outputs,
+        group: playbook.body.group.clone(),
         diagnoses: playbook.diagnoses().to_vec(),
         monitoring: playbook.monitoring().clone(),
         aliases: playbook.body.aliases.clone(),

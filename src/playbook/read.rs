@@ -15,6 +15,7 @@ use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody
 use super::monitoring::{Alert, Monitoring, Target};
 use super::output::RawOutput;
 use super::step_aliases;
+use crate::facts::group_member::GroupCommands;
 use crate::group::GroupId;
 use crate::inventory::deserialization_problem;
 use crate::inventory::{ExpectedFile, PLAYBOOK_START, document, language};
@@ -49,6 +50,7 @@ const REPEATED_TABLES: &[&str] = &[
 #[serde(deny_unknown_fields)]
 struct Document {
     playbook: Spanned<Header>,
+    group: Option<Spanned<GroupCommands>>,
     #[serde(default)]
     step: Vec<Spanned<RawStep>>,
     #[serde(default)]
@@ -95,7 +97,7 @@ struct Header {
     #[serde(default)]
     barrier: bool,
     when: Option<Text>,
-    group: Option<GroupId>,
+    group: Option<Spanned<GroupId>>,
     each: Option<Text>,
     manual_steps: Option<Text>,
     /// The digest of the built-in playbook from which this file was copied. Only the `origin` module reads
@@ -197,7 +199,7 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
     Problems::check(problems)?;
     let diagnoses = document.diagnosis.into_iter().map(Spanned::into_inner).collect();
     let outputs = document.output.into_iter().map(|raw| raw.declared_in(source)).collect();
-    Ok((document.playbook, Body { steps, diagnoses, outputs, monitoring, aliases }))
+    Ok((document.playbook, Body { steps, group: document.group, diagnoses, outputs, monitoring, aliases }))
 }
 
 fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Playbook {
@@ -212,7 +214,8 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
         title: header.title,
         barrier: header.barrier,
         when: header.when.map(spanned),
-        group: header.group,
+        group_span: header.group.as_ref().map_or_else(|| span.clone(), Spanned::span),
+        group: header.group.map(Spanned::into_inner),
         each: header.each.map(spanned),
         manual_steps: header.manual_steps.map(spanned),
         source: Arc::clone(source),

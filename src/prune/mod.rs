@@ -90,10 +90,9 @@ pub fn orphaned_resources<'a>(
         ledger.owned.retain(|id, _| id.starts_with(SHARED_ID_PREFIX));
         shared.insert(host.to_owned(), ledger.owned);
     }
+    let groups: BTreeSet<GroupId> = desired.resources.iter().filter_map(|resource| resource.group).collect();
     all.extend(
-        GroupId::ALL
-            .into_iter()
-            .flat_map(|group| shared_orphaned_resources(desired, group, &shared, destroy)),
+        groups.into_iter().flat_map(|group| shared_orphaned_resources(desired, group, &shared, destroy)),
     );
     all
 }

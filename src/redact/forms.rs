@@ -2,6 +2,7 @@
 
 use data_encoding::{BASE64, BASE64URL, HEXLOWER, HEXUPPER};
 
+use crate::derived_secret::{derived_key, derived_uuid};
 use crate::escape::FILTERS;
 
 /// The minimum length of an escaped or encoded form of a secret. Shorter strings would match unrelated text.
@@ -38,6 +39,9 @@ pub(super) fn forms(value: &str) -> Vec<String> {
     }
     for before in 0..3 {
         forms.extend([base64_fragment(&BASE64, before, value), base64_fragment(&BASE64URL, before, value)]);
+    }
+    if value.len() >= MIN_FORM_CHARS {
+        forms.extend([derived_uuid(value), derived_key(value)]);
     }
     forms.retain(|form| form.chars().count() >= MIN_FORM_CHARS && form != value);
     // Also mask each line of a multi-line secret, because output may be redacted one line at a time.

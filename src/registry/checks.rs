@@ -1,6 +1,7 @@
 //! The list of inventory rules. `inventory::check` describes the conventions that they follow.
 
 use crate::component::app::checks as app;
+use crate::component::consul::checks as consul;
 use crate::component::docker::checks as docker;
 use crate::component::edge::checks as edge;
 use crate::component::etcd::checks as etcd;
@@ -72,6 +73,7 @@ const RULES: &[Rule] = &[
     references::missing_components,
     references::missing_roles,
     components::unknown_tags,
+    components::unmatched_role_selectors,
     components::missing_dependencies,
     components::declared_validations,
     |inventory| invalid_reservations(inventory),
@@ -94,6 +96,8 @@ const RULES: &[Rule] = &[
     app::missing_runtime,
     app::keys_of_other_runtime,
     app::placement,
+    app::nomad_replicas,
+    consul::datacenters,
     app::cron_schedules,
     edge::routes,
     edge::vip,

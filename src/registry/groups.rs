@@ -9,6 +9,6 @@ impl GroupId {
     pub const ETCD: Self = Self::new(&PATRONI_ETCD);
     pub const PATRONI: Self = Self::new(&PatroniGroup);
     pub const K3S: Self = Self::new(&K3S);
-    /// All groups, each listed after the groups that it depends on.
+    /// All built-in groups, each listed after the groups that it depends on.
     pub const ALL: [Self; 3] = [Self::ETCD, Self::PATRONI, Self::K3S];
 }

@@ -4,13 +4,15 @@ use crate::component::{
     alertmanager, app, docker, edge, etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, redis,
     sentinel,
 };
+use crate::component::{consul, nomad};
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
+use crate::report::declared_groups;
 use crate::report::faults::{FaultsReport, LossOutcome, QuorumLosses, ServicePlacement};
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 12] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 14] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
@@ -21,6 +23,8 @@ pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 12] = [
     app::status::section,
     redis::status::section,
     sentinel::status::section,
+    declared_groups::section,
+    nomad::status::section,
     pgbackrest::status::section,
     alertmanager::status::section,
 ];
@@ -32,6 +36,7 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     ingress::status::add_needs(inventory, host, needs);
     edge::status::add_needs(inventory, host, needs);
     app::status::add_needs(inventory, host, needs);
+    nomad::status::add_needs(host, needs);
     patroni::promotion_hook::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);
     postgres::status::add_needs(inventory, host, needs);
@@ -40,8 +45,8 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
 }
 
 /// The failure analyses of the components that depend on a quorum.
-pub(crate) const LOSSES: [fn(&Inventory) -> Option<QuorumLosses>; 3] =
-    [patroni::losses::losses, k3s::losses::losses, sentinel::losses::losses];
+pub(crate) const LOSSES: [fn(&Inventory) -> Option<QuorumLosses>; 4] =
+    [patroni::losses::losses, k3s::losses::losses, sentinel::losses::losses, nomad::losses::losses];
 
 /// Returns the failure analysis of the quorums, of `services` and of the failure domains.
 pub(crate) fn fault_tolerance(inventory: &Inventory, services: Vec<ServicePlacement>) -> FaultsReport {
@@ -61,6 +66,7 @@ pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {
     pgbackrest::losses::single_loss(inventory)
         .into_iter()
         .chain(redis::losses::single_loss(inventory))
+        .chain(consul::losses::single_loss(inventory))
         .chain(docker::losses::single_loss(inventory))
         .collect()
 }
@@ -72,6 +78,8 @@ pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Loss
         patroni::losses::outcomes_without,
         pgbackrest::losses::outcomes_without,
         redis::losses::outcomes_without,
+        consul::losses::outcomes_without,
+        nomad::losses::outcomes_without,
         docker::losses::outcomes_without,
     ]
     .iter()

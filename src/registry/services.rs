@@ -10,7 +10,9 @@ use crate::component::patroni::facts::{self as patroni, PatroniEndpoint, Patroni
 use crate::component::peers;
 use crate::component::peers::{PeerFacts, PeerNeeds};
 use crate::component::postgres::facts::{self as postgres, PostgresFacts, PostgresNeeds, PostgresServer};
+use crate::facts::group_member::{GroupMember, MemberFact};
 use crate::reading::{Fact, unanswered_fact};
+use crate::shared::Shared;
 
 /// The name and shell script of one section of a probe.
 pub type ProbeSection = (String, String);
@@ -29,6 +31,8 @@ pub struct ServiceNeeds {
     pub postgres: BTreeMap<String, PostgresNeeds>,
     /// The probes that this host runs against other hosts.
     pub peers: PeerNeeds,
+    /// The local members of the groups that playbooks declare, by group.
+    pub declared: BTreeMap<&'static str, Shared<GroupMember>>,
 }
 
 impl ServiceNeeds {
@@ -41,7 +45,13 @@ impl ServiceNeeds {
     /// and of their members.
     #[must_use]
     pub fn group_probes_only(self) -> Self {
-        Self { etcd: self.etcd, patroni: self.patroni, k3s: self.k3s, ..Self::default() }
+        Self {
+            etcd: self.etcd,
+            patroni: self.patroni,
+            k3s: self.k3s,
+            declared: self.declared,
+            ..Self::default()
+        }
     }
 
     /// Returns only the health probes of the named group, for polling it.
@@ -55,7 +65,11 @@ impl ServiceNeeds {
                 ..Self::default()
             },
             "k3s" => Self { k3s: self.k3s.clone(), ..Self::default() },
-            _ => self.clone().group_probes_only(),
+            _ => {
+                let mut declared = self.declared.clone();
+                declared.retain(|name, _| *name == group);
+                Self { declared, ..Self::default() }
+            }
         }
     }
 
@@ -76,6 +90,11 @@ impl ServiceNeeds {
         [members.collect(), patroni.collect(), k3s.collect(), servers.collect()]
             .into_iter()
             .chain(peer_sections)
+            .chain(
+                self.declared
+                    .iter()
+                    .map(|(name, member)| vec![(format!("group:{name}"), member.probe_script())]),
+            )
             .collect()
     }
 
@@ -94,6 +113,10 @@ impl ServiceNeeds {
         let server = |(port, needs): (&String, &PostgresNeeds)| {
             (port.clone(), postgres::parse_facts(needs, section(&format!("postgres:{port}"))))
         };
+        let declared = |member: &Shared<GroupMember>| {
+            let output = body(&format!("group:{}", member.group));
+            (member.group, MemberFact::parse(member, output.unwrap_or_default()))
+        };
         let api_endpoint = self.k3s.as_ref().filter(|endpoint| !endpoint.extra_paths.is_empty());
         ServiceFacts {
             etcd: self.etcd.keys().map(member).collect(),
@@ -101,6 +124,7 @@ impl ServiceNeeds {
             k3s: self.k3s.as_ref().map(|_| k3s()),
             kubernetes: api_endpoint.and_then(|_| body("k3s")).map(kubernetes::parse_fact),
             postgres: self.postgres.iter().map(server).collect(),
+            declared: self.declared.values().map(declared).collect(),
             peers: peers::parse_facts(&self.peers, body),
         }
     }
@@ -119,6 +143,8 @@ pub struct ServiceFacts {
     pub postgres: BTreeMap<String, PostgresFacts>,
     /// The results of probing other hosts.
     pub peers: PeerFacts,
+    /// The local members of the groups that playbooks declare, by group.
+    pub declared: BTreeMap<&'static str, MemberFact>,
 }
 
 impl ServiceFacts {
@@ -138,6 +164,7 @@ impl ServiceFacts {
         if let Some(Fact::Present(member)) = &mut self.patroni {
             *member = PatroniFact { has_data: member.has_data, ..PatroniFact::default() };
         }
+        self.declared.values_mut().for_each(|member| *member = member.without_state());
         self.postgres.values_mut().for_each(|server| server.runtime_config = None);
     }
 
@@ -150,6 +177,7 @@ impl ServiceFacts {
             self.peers = newer.peers;
         }
         self.etcd.extend(newer.etcd);
+        self.declared.extend(newer.declared);
         if newer.patroni.is_some() {
             self.patroni = newer.patroni;
         }

@@ -9,6 +9,7 @@ use crate::component::k3s::facts::kubernetes::KubernetesFact;
 use crate::component::patroni::facts::PatroniView;
 use crate::component::peers::PeerFacts;
 use crate::component::postgres::facts::{PostgresFacts, RuntimeConfig};
+use crate::facts::group_member::MemberFact;
 use crate::reading::{Fact, describe_split_brain};
 
 /// The combined state of all services, with one field per product.
@@ -19,6 +20,8 @@ pub struct ServicesView {
     pub k3s: EtcdView,
     pub kubernetes: KubernetesFact,
     pub patroni: PatroniView,
+    /// The members of the groups that playbooks declare, by group and host.
+    pub declared: BTreeMap<&'static str, BTreeMap<String, MemberFact>>,
     /// The effective configuration of each PostgreSQL server that reported it, by host and port.
     pub runtime_configs: BTreeMap<String, BTreeMap<String, RuntimeConfig>>,
 }
@@ -41,6 +44,10 @@ impl ServicesView {
             if !is_unreachable {
                 self.patroni.probed_hosts.insert(host.to_owned());
             }
+        }
+        for (group, fact) in &facts.declared {
+            let fact = if is_unreachable { fact.without_state() } else { fact.clone() };
+            self.declared.entry(group).or_default().insert(host.to_owned(), fact);
         }
         self.add_peer_facts(host, &facts.peers);
         let runtime_config = |(port, server): (&String, &PostgresFacts)| {

@@ -123,6 +123,8 @@ pub(crate) fn distinctive_setting(name: &str) -> Option<&'static str> {
     match name {
         "app" => Some("image"),
         "compose" => Some("standby"),
+        "consul" => Some("snapshot_schedule"),
+        "nomad" => Some("drain_deadline"),
         "docker" => Some("registry_ca"),
         "edge" => Some("acme_server"),
         "job" => Some("app"),

@@ -6,6 +6,7 @@ use data_encoding::BASE64;
 use minijinja::value::{Kwargs, Value};
 use minijinja::{Environment, Error, ErrorKind};
 
+use crate::derived_secret::{derived_key, derived_uuid};
 use crate::escape::{FILTERS, json_for_yaml, slug};
 use crate::resource::sha256;
 use crate::scram::{reproducible_client_key, reproducible_verifier};
@@ -56,5 +57,7 @@ pub(super) fn register(env: &mut Environment<'static>, secrets: Option<&Arc<Secr
     env.add_filter("scram_client_key", |password: String, cluster: String, user: String| {
         reproducible_client_key(&password, &cluster, &user).expose().to_owned()
     });
+    env.add_filter("derived_uuid", |value: String| derived_uuid(&value));
+    env.add_filter("derived_key", |value: String| derived_key(&value));
     env.add_filter("base64", |value: String| BASE64.encode(value.as_bytes()));
 }

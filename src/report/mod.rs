@@ -14,6 +14,7 @@
 pub mod sanitize;
 pub mod component_progress;
 pub mod debug_log;
+pub(crate) mod declared_groups;
 pub mod diff;
 pub mod domain_loss;
 pub mod drill;

@@ -10,6 +10,7 @@ use super::package_update::update_restart_reason;
 use super::unit_change::{CONFIGURATION, UnitChange};
 use super::unit_state::{OnChange, UnitState};
 use super::{LiveQuery, Prerequisite, ResolveError, Resolver, ResourceKind, Script};
+use crate::facts::group_member::GroupMember;
 use crate::facts::{Fact, Facts, Needs, UnitFact, View};
 use crate::shared::Shared;
 use crate::shell::quote;
@@ -66,6 +67,9 @@ pub struct Unit {
     /// The unmanaged files that the user allows to be removed, or `all`.
     #[serde(skip)]
     pub adopt: Vec<String>,
+    /// The member that the unit runs, if its playbook declares a group.
+    #[serde(skip)]
+    pub member: Option<Shared<GroupMember>>,
 }
 
 fn health_timeout() -> u32 {
@@ -169,6 +173,14 @@ impl ResourceKind for Unit {
         needs.packages.extend(self.packages.iter().cloned());
         needs.change_times.extend(self.config_files.iter().cloned());
         self.live.iter().for_each(|live| live.add_needs(needs));
+        needs.services.declared.extend(self.member.clone().map(|member| (member.group, member)));
+    }
+
+    fn leader_transfer_script(&self, _from: &str, to: &str) -> Option<Script> {
+        let member = self.member.as_ref()?;
+        let (name, address) = member.nodes.iter().find(|(name, _)| name == to)?;
+        let command = quote(member.commands.transfer.as_ref()?);
+        Some(Script::new(format!("TO_NAME={} TO_ADDRESS={} sh -c {command}", quote(name), quote(address))))
     }
 
     fn desired_state(&self) -> Option<Fields> {

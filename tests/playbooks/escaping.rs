@@ -238,7 +238,7 @@ fn fill_keys(document: &mut Table, random: &mut StdRng) -> BTreeMap<String, (Str
             });
             // Skip the keys whose values must name existing files.
             for (value, tagged) in candidates
-                .filter(|_| !["manifests.files", "compose.file"].contains(&&*path))
+                .filter(|_| !["manifests.files", "compose.file", "nomad.jobs"].contains(&&*path))
                 .collect::<Vec<_>>()
             {
                 let changed = with_value(document, &path, &merged(document, &path, value));

@@ -60,12 +60,15 @@ allow = [{ port = 8080, from = "192.0.2.0/24" }]
 restrict = [{ port = 6379 }]
 "#;
 
-/// The tables that turn monitoring on. They are kept apart because they double the time to expand an inventory.
+/// The tables of monitoring, Consul and Nomad. They are kept apart because they double the time to expand an
+/// inventory.
 const MONITORING_TABLES: &str = r#"
 monitoring = { enabled = true }
 grafana = { enabled = true }
 logs = { enabled = true }
 traces = { enabled = true }
+consul = { servers = ["node1"], hosts = ["node1"] }
+nomad = { servers = ["node1"], hosts = ["node2"] }
 receiver = [{ type = "email", to = ["ops@example.org"], smtp = "mail.example.org" }]
 "#;
 
@@ -214,13 +217,19 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 20] = [
+const SECRET_NAMES: &[&str] = &[
     "cloudflare_dns-api_token",
     "route53-access_key",
     "route53-secret_key",
     "pgcat-admin_password",
     "traces-password",
     "logs-password",
+    "consul-gossip_key",
+    "consul-management_token",
+    "consul-agent_token",
+    "consul-service_token",
+    "nomad-gossip_key",
+    "nomad-management_token",
     "grafana-password",
     "monitoring-password",
     "monitoring-exporter_password",
@@ -256,7 +265,7 @@ fn every_monitoring_key_has_an_effect() {
 fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
     // Generate these secrets once, because manifests and verifiers are derived from them.
-    let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(&SECRET_NAMES);
+    let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(SECRET_NAMES);
     let cluster =
         || RenderedEffects::parse_cluster(&base.to_string(), &secrets).unwrap_or_else(|why| panic!("{why}"));
     let before = RenderedEffects::from_cluster(&cluster());

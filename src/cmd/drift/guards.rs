@@ -29,6 +29,7 @@ impl BuiltInCommands {
             }
             if let Kind::Unit(unit) = &original.kind {
                 commands.extend(unit.healthy.clone());
+                commands.extend(unit.member.as_ref().map(|member| member.probe_script()));
                 commands.extend(unit.live.iter().map(|live| String::from(&*live.command)));
             }
         }
@@ -55,6 +56,15 @@ pub(crate) async fn observe(
     for (host, needs) in &mut first {
         needs.checks.clear();
         needs.queries.retain(|ask| trusted || !untrusted.contains(&ask.as_str()));
+        for resource in
+            workspace.resources.iter().filter(|resource| !trusted && resource.host() == Some(host))
+        {
+            if let Some(member) = resource.group_member()
+                && !built_in.contains(resource, &member.probe_script())
+            {
+                needs.services.declared.remove(member.group);
+            }
+        }
         services::add_status_needs(workspace, host, needs, &|resource| {
             let Kind::Unit(unit) = &resource.kind else { return trusted };
             trusted || unit.healthy.iter().all(|check| built_in.contains(resource, check))

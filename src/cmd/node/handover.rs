@@ -109,7 +109,7 @@ impl LeavingNode<'_> {
     /// a different node from the new PostgreSQL primary.
     pub(crate) fn formed_groups(&self) -> Vec<GroupId> {
         let formed = |group: &GroupId| group.is_formed(&self.observed.view);
-        GroupId::ALL.into_iter().rev().filter(formed).collect()
+        GroupId::all(&self.observed.view).into_iter().rev().filter(formed).collect()
     }
 
     /// Returns the handover of `group` if this node is its leader, or an error if no member can

@@ -196,8 +196,11 @@ impl LeavingNode<'_> {
         connect::check_single_cluster(&self.observed)?;
         let view = &self.observed.view;
         let is_leader = |group: &GroupId| group.leader_host(view).as_deref() == Some(self.name);
-        let is_only_member =
-            |group: &GroupId| is_leader(group) && group.tally(view).is_some_and(|tally| tally.total == 1);
+        let is_only_member = |group: &GroupId| {
+            is_leader(group)
+                && !group.is_partition()
+                && group.tally(view).is_some_and(|tally| tally.total == 1)
+        };
         if let Some(group) = self.formed_groups().iter().find(|group| is_only_member(group)) {
             return Err(self.refusal(&format!("the node is the only member of {}", group.name())));
         }

@@ -41,7 +41,10 @@ impl<'a> ClusterHealth<'a> {
 
     /// Returns the running groups, each before the groups that it depends on.
     pub(super) fn groups(&self) -> impl Iterator<Item = GroupId> {
-        GroupId::ALL.into_iter().rev().filter(|group| group.is_formed(&self.observed.view))
+        GroupId::all(&self.observed.view)
+            .into_iter()
+            .rev()
+            .filter(|group| group.is_formed(&self.observed.view))
     }
 
     /// Fails unless every node, group member and service is healthy. Problems that do not reduce
@@ -129,6 +132,9 @@ impl<'a> ClusterHealth<'a> {
         if group == GroupId::PATRONI {
             return downtime::has_successor(hosts, host);
         }
+        if !group.is_built_in() {
+            return group.tally(&self.observed.view).is_some_and(|votes| votes.total > 1);
+        }
         hosts.iter().any(|other| other.name != host.name && other.has(group.name()))
     }
 
@@ -146,7 +152,15 @@ impl<'a> ClusterHealth<'a> {
     pub(super) fn downtime_reasons(&self, host: &Host) -> Vec<String> {
         let hosts = &self.workspace.hosts;
         let postgres = downtime::downtime_reason(hosts, host, &self.observed.view);
-        let quorums = lost_quorums(hosts, host).into_iter().map(|name| format!("{name} has no quorum"));
+        let mut quorums = lost_quorums(hosts, host);
+        for (name, members) in &self.observed.view.services.declared {
+            let is_needed = members.contains_key(&host.name) && margin(members.len() - 1, members.len()) < 0;
+            // The other partitions of a service keep working.
+            if is_needed && !GroupId::named(name).is_partition() && !quorums.contains(name) {
+                quorums.push(name);
+            }
+        }
+        let quorums = quorums.into_iter().map(|name| format!("{name} has no quorum"));
         quorums.chain(postgres.map(str::to_owned)).collect()
     }
 

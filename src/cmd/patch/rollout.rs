@@ -13,6 +13,7 @@ use super::node_state::{install_script, node_script};
 use crate::cli::PatchArgs;
 use crate::cmd::node::handover::{group_resources, handover_script};
 use crate::component::k3s::operations::drain::NodeDrain;
+use crate::component::nomad;
 use crate::component::sentinel;
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
@@ -111,6 +112,16 @@ impl<'a> Rollout<'a> {
             let (action, script) = (format!("drain {}", host.name), drain.drain_script(self.timeout));
             self.run_step(drain.server, &action, script, self.timeout + COMMAND_TIMEOUT).await?;
         }
+        if let Some(script) = nomad::operations::drain_script(&workspace.inventory, host) {
+            self.report(host, "drain", "draining the Nomad client");
+            self.run_step(
+                &host.name,
+                &format!("drain {}", host.name),
+                script,
+                self.timeout + COMMAND_TIMEOUT,
+            )
+            .await?;
+        }
         if let count @ 1.. = plan.state.updates.len() {
             self.report(host, "install", &format!("installing {}", pluralize(count, "update")));
         }
@@ -190,6 +201,9 @@ impl<'a> Rollout<'a> {
     }
 
     async fn uncordon(&self, host: &Host) -> Result<(), Failure> {
+        if let Some(script) = nomad::operations::undrain_script(&self.workspace.inventory, host) {
+            self.run_command(&host.name, "end the drain", &script).await?;
+        }
         let Some(drain) = NodeDrain::new(&self.workspace.hosts, host) else { return Ok(()) };
         self.run_command(drain.server, &format!("uncordon {}", host.name), &drain.uncordon_script()).await
     }

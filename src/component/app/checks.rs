@@ -1,6 +1,6 @@
 //! Validation of `[[app]]` that depends on where the applications run.
 
-use super::config::{DockerApp, cron_schedule};
+use super::config::{DockerApp, cron_schedule, uses_cron};
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
 use crate::inventory::tables::DeclaredTable;
@@ -11,6 +11,16 @@ const KUBERNETES_ONLY: &[&str] = &[
     "replicas",
     "max_replicas",
     "liveness",
+    "cpu_target",
+    "spread",
+    "quota",
+    "network_policy",
+    "cluster_env",
+];
+const NOT_ON_NOMAD: &[&str] = &[
+    "max_replicas",
+    "liveness",
+    "cpu_limit",
     "cpu_target",
     "spread",
     "quota",
@@ -49,6 +59,7 @@ fn built_in_apps(inventory: &Inventory) -> Vec<DeclaredTable<'_>> {
 pub(crate) fn keys_of_other_runtime(inventory: &Inventory) -> Vec<Problem> {
     let (keys, runtime) = match (inventory.k3s.enabled.on(), inventory.has_built_in("docker")) {
         (true, _) => (DOCKER_ONLY, "Kubernetes"),
+        (false, true) if inventory.has_built_in("nomad") => (NOT_ON_NOMAD, "Nomad"),
         (false, true) => (KUBERNETES_ONLY, "Docker nodes"),
         (false, false) => return Vec::new(),
     };
@@ -70,24 +81,49 @@ pub(crate) fn placement(inventory: &Inventory) -> Vec<Problem> {
         let (path, selectors) = (app.table.path_of("hosts"), app.table.texts("hosts"));
         problems.extend(unmatched_selectors(inventory, &path, &selectors));
         let selected = hosts.iter().filter(|host| selectors.iter().any(|one| host.is_selected_by(one)));
-        problems.extend(selected.filter(|host| !host.has("docker")).take(1).map(|host| {
+        problems.extend(selected.filter(|host| !app.can_run_on(host)).take(1).map(|host| {
+            let (name, table) = if host.has("docker") { ("Nomad", "nomad") } else { ("Docker", "docker") };
             inventory
-                .problem(CODE, &path, format!("{} does not run Docker", host.name))
-                .help("add the node to `hosts` in [docker], or select other nodes")
+                .problem(CODE, &path, format!("{} does not run {name}", host.name))
+                .help(format!("add the node to `hosts` in [{table}], or select other nodes"))
         }));
     }
     problems
 }
 
-/// Rejects the schedule of a job on Kubernetes if cron cannot express it.
+/// Rejects the schedule of a job on Kubernetes or Nomad if cron cannot express it.
 pub(crate) fn cron_schedules(inventory: &Inventory) -> Vec<Problem> {
-    let is_checked = inventory.k3s.enabled.on() && inventory.has_built_in("job");
+    let is_checked = uses_cron(inventory);
+    let kind = if inventory.k3s.enabled.on() { "a Kubernetes CronJob" } else { "a periodic Nomad job" };
     let jobs = inventory.enabled_tables("job").into_iter().filter(|_| is_checked);
     let problem = |job: DeclaredTable<'_>| {
         inventory
-            .problem(CODE, &job.path_of("schedule"), "a Kubernetes CronJob cannot express this schedule")
+            .problem(CODE, &job.path_of("schedule"), format!("{kind} cannot express this schedule"))
             .help("omit seconds, years, time zones and `~`, and set either weekdays or days of the month")
     };
     let is_invalid = |schedule: &str| !schedule.is_empty() && cron_schedule(schedule).is_none();
     jobs.filter(|job| is_invalid(job.text("schedule"))).map(problem).collect()
+}
+
+/// Rejects a number of replicas that does not fit the nodes of an application on Nomad.
+pub(crate) fn nomad_replicas(inventory: &Inventory) -> Vec<Problem> {
+    let check = |app: &DockerApp<'_>| {
+        let path = Some(app.table.path_of("replicas")).filter(|path| inventory.is_written(path))?;
+        let replicas = app.table.values["replicas"].as_u64()?;
+        let nodes = inventory.hosts().iter().filter(|host| app.runs_on(host)).count() as u64;
+        let rule = if replicas > nodes {
+            "each replica needs the port of one node"
+        } else if replicas < nodes && inventory.has_built_in("edge") {
+            "the edge expects a replica on each node"
+        } else {
+            return None;
+        };
+        let message = format!("`{path}` is {replicas}, but {rule}, and the application has {nodes}");
+        Some(
+            inventory
+                .problem(CODE, &path, message)
+                .help(format!("set replicas = {nodes}, or change `hosts`")),
+        )
+    };
+    DockerApp::on_nomad(inventory).iter().filter(|app| !app.is_worker()).filter_map(check).collect()
 }

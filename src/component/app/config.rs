@@ -1,5 +1,5 @@
 //! The applications that run as Docker containers, with their nodes and ports, and the schedules of
-//! jobs on Kubernetes.
+//! jobs on Kubernetes or Nomad.
 
 use serde_json::{Value as Json, json};
 
@@ -14,13 +14,24 @@ const DEFAULT_PORT_COUNT: u16 = 10_000;
 #[derive(Debug, Clone)]
 pub(crate) struct DockerApp<'t> {
     pub(crate) table: DeclaredTable<'t>,
+    /// Whether Nomad places the containers. Otherwise, each node runs one under systemd.
+    pub(crate) is_on_nomad: bool,
 }
 
 impl<'t> DockerApp<'t> {
     pub(crate) fn all(tables: &'t Tables) -> Vec<Self> {
         let uses_docker = !tables.k3s.enabled.on() && tables.has_built_in("docker");
         let apps = tables.enabled_tables("app").into_iter().filter(|_| uses_docker);
-        apps.map(|table| Self { table }).collect()
+        apps.map(|table| Self { table, is_on_nomad: tables.has_built_in("nomad") }).collect()
+    }
+
+    /// Returns the applications that run under systemd.
+    pub(crate) fn standalone(tables: &'t Tables) -> Vec<Self> {
+        Self::all(tables).into_iter().filter(|app| !app.is_on_nomad).collect()
+    }
+
+    pub(crate) fn on_nomad(tables: &'t Tables) -> Vec<Self> {
+        Self::all(tables).into_iter().filter(|app| app.is_on_nomad).collect()
     }
 
     pub(crate) fn name(&self) -> &'t str {
@@ -31,9 +42,14 @@ impl<'t> DockerApp<'t> {
         self.table.values["worker"] == true
     }
 
+    pub(crate) fn can_run_on(&self, host: &Host) -> bool {
+        host.has("docker") && (!self.is_on_nomad || host.has("nomad"))
+    }
+
     pub(crate) fn runs_on(&self, host: &Host) -> bool {
         let selectors = self.table.texts("hosts");
-        host.has("docker") && (selectors.is_empty() || selectors.iter().any(|one| host.is_selected_by(one)))
+        self.can_run_on(host)
+            && (selectors.is_empty() || selectors.iter().any(|one| host.is_selected_by(one)))
     }
 
     /// Returns the port on the node's address. The default depends only on the name, so that adding or
@@ -63,9 +79,14 @@ pub(crate) fn ingress_apps(tables: &Tables) -> Json {
     apps.map(|app| app.values.clone()).collect()
 }
 
-/// Returns the tables of the jobs on Kubernetes, each with its schedule in cron syntax.
+/// Returns whether the `[[job]]` tables run on a scheduler that takes cron syntax.
+pub(super) fn uses_cron(tables: &Tables) -> bool {
+    (tables.k3s.enabled.on() || tables.has_built_in("nomad")) && tables.has_built_in("job")
+}
+
+/// Returns the tables of the jobs on Kubernetes or Nomad, each with its schedule in cron syntax.
 pub(crate) fn cron_jobs(tables: &Tables) -> Json {
-    let is_cron = tables.k3s.enabled.on() && tables.has_built_in("job");
+    let is_cron = uses_cron(tables);
     let convert = |job: DeclaredTable<'_>| {
         let mut values = job.values.clone();
         values["schedule"] = json!(cron_schedule(job.text("schedule")));

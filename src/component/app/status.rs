@@ -23,12 +23,14 @@ fn report_query(app: &DockerApp<'_>) -> String {
 }
 
 pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
-    needs.queries.extend(DockerApp::all(inventory).iter().filter(|app| app.runs_on(host)).map(report_query));
+    needs
+        .queries
+        .extend(DockerApp::standalone(inventory).iter().filter(|app| app.runs_on(host)).map(report_query));
 }
 
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let (mut section, mut values) = (StatusSection::default(), Vec::new());
-    for app in DockerApp::all(cluster.inventory) {
+    for app in DockerApp::standalone(cluster.inventory) {
         let read = |host: &Host| {
             let output = cluster.facts.get(&host.name)?.query_outputs.get(&report_query(&app))?.present()?;
             serde_json::from_str::<NodeReport>(output).ok()

@@ -107,7 +107,8 @@ impl<'a> Schedule<'a> {
         let changes = |index: usize| self.tasks.get(&index).is_some_and(|task| task.has_change);
         self.idle_gates = self.graph.idle_gates(|index| changes(index) && !unselected.contains(&index));
         self.unselected = unselected;
-        self.formed_groups = GroupId::ALL.into_iter().filter(|group| group.is_formed(initial_view)).collect();
+        self.formed_groups =
+            GroupId::all(initial_view).into_iter().filter(|group| group.is_formed(initial_view)).collect();
         self
     }
 
@@ -281,7 +282,7 @@ impl<'a> Schedule<'a> {
     /// A serial step waits for running serial steps of the same playbook. If any group is formed, a
     /// disruptive step also waits for all other work that may take down a member.
     pub(super) fn must_wait_for_other_host(&self, index: usize, view: &View) -> bool {
-        let formed = || GroupId::ALL.into_iter().any(|group| group.is_formed(view));
+        let formed = || GroupId::all(view).into_iter().any(|group| group.is_formed(view));
         let is_peer_running = self.serial_peers(index).any(|node| *self.state(node) == NodeState::Running);
         is_peer_running
             || (self.is_disruptive(index) && (self.is_rolling || self.is_disruption_running()) && formed())

@@ -215,7 +215,7 @@ impl Schedule<'_> {
         if self.is_rolling || self.is_disruption_running() {
             return None;
         }
-        GroupId::ALL
+        GroupId::all(view)
             .into_iter()
             .filter(|group| group.is_formed(view) && !self.is_group_stopped(*group, view))
             .find_map(|group| {
@@ -266,7 +266,7 @@ impl Schedule<'_> {
     /// Returns the work that starts a group's members, once the step of every member is ready or
     /// can no longer run.
     pub(crate) fn next_formation(&self, view: &View) -> Option<Work> {
-        GroupId::ALL.into_iter().find_map(|group| {
+        GroupId::all(view).into_iter().find_map(|group| {
             if self.is_rolling || (group.is_formed(view) && !self.is_group_stopped(group, view)) {
                 return None;
             }

@@ -10,6 +10,7 @@ mod applies;
 mod batches;
 mod compose;
 mod confirm;
+mod declared_group;
 mod interruption;
 mod downloads;
 mod failure;

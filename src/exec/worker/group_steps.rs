@@ -237,8 +237,11 @@ impl Worker<'_> {
             return self.wait_until_healthy(&what, group, |worker| group.is_healthy(&worker.view())).await;
         }
         let what = format!("{} on {host}", member.unwrap_or(group.name()));
-        self.wait_until_healthy(&what, group, |worker| group.is_member_healthy(host, member, &worker.view()))
-            .await
+        self.wait_until_healthy(&what, group, |worker| {
+            let view = worker.view();
+            group.is_member_healthy(host, member, &view) || group.is_waiting_for_peers(host, &view)
+        })
+        .await
     }
 
     /// Returns whether the run has been stopped and the group has no new cluster-wide setting that must
@@ -434,7 +437,7 @@ impl Worker<'_> {
     /// unhealthy during the run. With `has_revert_timer`, only the second condition applies.
     async fn wait_until_host_can_be_spared(&self, host: &str, has_revert_timer: bool) -> Result<(), String> {
         let formed = |group: &GroupId| group.is_formed(&self.view());
-        if !GroupId::ALL.iter().any(formed) {
+        if !GroupId::all(&self.view()).iter().any(formed) {
             return Ok(());
         }
         let deadline = Instant::now() + Duration::from_secs(SAFETY_WAIT_SECONDS);
@@ -445,7 +448,7 @@ impl Worker<'_> {
             let needed = |group: &GroupId| {
                 group.blocks_host_outage(host, &view).filter(|_| !has_revert_timer).map(|why| (*group, why))
             };
-            let blocking = GroupId::ALL.iter().filter(|g| formed(g)).find_map(needed);
+            let blocking = GroupId::all(&view).iter().filter(|g| formed(g)).find_map(needed);
             let Some((group, why)) = blocking.or_else(|| self.check_all_newly_unhealthy(host, &view)) else {
                 return Ok(());
             };
@@ -482,7 +485,7 @@ impl Worker<'_> {
     /// Applies `check_newly_unhealthy` to every formed group, because a partly failed host is a
     /// risk to all of them.
     pub(crate) fn check_all_newly_unhealthy(&self, host: &str, view: &View) -> Option<(GroupId, Refusal)> {
-        let mut formed = GroupId::ALL.into_iter().filter(|group| group.is_formed(view));
+        let mut formed = GroupId::all(view).into_iter().filter(|group| group.is_formed(view));
         formed.find_map(|group| Some((group, self.check_newly_unhealthy(group, host, view)?)))
     }
 

@@ -55,7 +55,8 @@ impl Worker<'_> {
         if let Some(began) = newest.filter(|began| *began > since) {
             return began;
         }
-        *newest.insert(self.probe_groups(&GroupId::ALL, &self.group_needs).await)
+        let groups = GroupId::all(&self.view());
+        *newest.insert(self.probe_groups(&groups, &self.group_needs).await)
     }
 
     /// Like `poll_groups_after`, but probes only `group`, to reduce the load on a host whose member

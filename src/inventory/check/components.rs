@@ -44,6 +44,19 @@ pub(crate) fn unmatched_selectors(inventory: &Inventory, path: &str, selectors: 
     selectors.iter().enumerate().filter(|(_, selector)| is_unmatched(selector)).map(problem).collect()
 }
 
+/// Reports the entries that select no node in the settings that assign a role.
+pub(crate) fn unmatched_role_selectors(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for component in inventory.enabled_components() {
+        for (key, _) in component.setting_roles() {
+            for table in inventory.enabled_tables(component.name) {
+                problems.extend(unmatched_selectors(inventory, &table.path_of(key), &table.texts(key)));
+            }
+        }
+    }
+    problems
+}
+
 /// Returns the key path and value of each entry in a component's `hosts`.
 pub(crate) fn hosts<'i>(
     inventory: &'i Inventory,

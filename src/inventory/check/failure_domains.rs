@@ -7,8 +7,12 @@ use crate::problem::Problem;
 pub(crate) fn lost_quorums(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     let of_role = |role: &str| Votes::counted(&hosts, |host| host.has(role).into());
-    let quorums =
-        [("etcd", Votes::of(&hosts)), ("Kubernetes", of_role("k3s")), ("Sentinel", of_role("sentinel"))];
+    let quorums = [
+        ("etcd", Votes::of(&hosts)),
+        ("Kubernetes", of_role("k3s")),
+        ("Sentinel", of_role("sentinel")),
+        ("Nomad", of_role("nomad_server")),
+    ];
     let warning = |domain: FailureDomain| {
         let lost = domain.host_names();
         // A quorum that depends on a single node is a matter of the layout, which other rules report.

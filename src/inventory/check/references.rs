@@ -58,7 +58,10 @@ pub(crate) fn unknown_roles(inventory: &Inventory) -> Vec<Problem> {
                 problems.push(inventory.problem("HAC-E043", &path, message).help(help));
             } else if !change.starts_with('-') && !is_enabled(inventory, role) {
                 let message = format!("the role \"{role}\" is assigned, but its component is not enabled");
-                let help = format!("add the table [{}], or remove the role", component_of(role));
+                let help = format!(
+                    "add the table [{}], or remove the role",
+                    component_of(inventory.catalog.role_owner(role))
+                );
                 problems.push(inventory.problem("HAC-E043", &path, message).help(help));
             }
         }

@@ -167,6 +167,11 @@ impl Declaration {
         Some(named.iter().filter_map(Json::as_str).any(is_match))
     }
 
+    /// Returns the key and the role of each setting that assigns a role to the nodes that it selects.
+    pub(crate) fn setting_roles(&self) -> impl Iterator<Item = (&'static str, &'static str)> + Clone {
+        self.settings.iter().filter_map(|setting| Some((setting.key.name, setting.role?)))
+    }
+
     /// Returns each table of the component with its path, such as `redis` or `app[1]`.
     pub(crate) fn tables<'j>(&self, config: &'j Json) -> Vec<(String, &'j Json)> {
         match config {

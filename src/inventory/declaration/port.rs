@@ -24,11 +24,15 @@ impl DeclarationParser<'_> {
             self.report_unknown(&raw.protocol, "protocol", ["tcp", "udp"].into_iter());
         }
         let from = raw.from.iter().filter_map(|who| self.traffic_source(who)).collect::<Vec<_>>();
+        let roles = || settings.iter().filter_map(|setting| setting.role);
+        if let Some(role) = raw.on.as_ref().filter(|role| roles().all(|known| known != role.get_ref())) {
+            self.report_unknown(role, "role of a setting", roles());
+        }
         let name = raw.name.map(|name| format!("{}-{name}", self.name));
         Some(PortRule {
             name: name.map_or(self.name, |name| leak(&name)),
             service: leak(raw.service.as_deref().unwrap_or(self.name)),
-            on: self.name,
+            on: raw.on.map_or(self.name, |role| leak(role.get_ref())),
             protocol: leak(raw.protocol.get_ref()),
             number,
             from: from.leak(),

@@ -49,6 +49,7 @@ pub(super) struct RawSetting {
     pub(super) doc: String,
     pub(super) default: Option<Spanned<toml::Value>>,
     pub(super) from: Option<Text>,
+    pub(super) role: Option<Text>,
     #[serde(default)]
     pub(super) optional: bool,
 }
@@ -67,6 +68,8 @@ pub(super) enum TypeName {
 pub(super) struct RawPort {
     pub(super) name: Option<String>,
     pub(super) number: Spanned<toml::Value>,
+    /// The role of a setting, if only its nodes listen on the port.
+    pub(super) on: Option<Text>,
     #[serde(default = "tcp")]
     pub(super) protocol: Text,
     #[serde(default)]

@@ -21,6 +21,8 @@ pub struct Setting {
     /// The key of a built-in table whose value takes precedence over `default`.
     pub(in crate::inventory) from: Option<&'static str>,
     pub(super) key_check: Option<KeyCheck>,
+    /// The role of the nodes that the setting selects.
+    pub(super) role: Option<&'static str>,
 }
 
 // The keys that a component's table has without the playbook declaring them.
@@ -38,7 +40,7 @@ impl Setting {
 
     fn implicit(name: &'static str, doc: &'static str, form: Form, default: Json) -> Self {
         let key = Key { name, expects: form.expects, doc, required: false, accepts: form.accepts };
-        Self { key, kind: "", form, choices: &[], default, from: None, key_check: None }
+        Self { key, kind: "", form, choices: &[], default, from: None, key_check: None, role: None }
     }
 
     pub(super) fn read(&self, value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Json> {

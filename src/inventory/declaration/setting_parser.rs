@@ -49,15 +49,21 @@ impl DeclarationParser<'_> {
             required,
             accepts: form.accepts,
         };
-        Some(Setting {
-            key,
-            kind,
-            form,
-            choices,
-            default,
-            from: from.flatten(),
-            key_check: self.key_check(&raw),
-        })
+        let (key_check, role) = (self.key_check(&raw), self.role(&raw, repeatable));
+        Some(Setting { key, kind, form, choices, default, from: from.flatten(), key_check, role })
+    }
+
+    fn role(&mut self, raw: &RawSetting, repeatable: bool) -> Option<&'static str> {
+        let (role, prefix) = (raw.role.as_ref()?, format!("{}_", self.name));
+        let kind = raw.r#type.as_ref().map(Spanned::get_ref);
+        if repeatable || !matches!(kind, Some(TypeName::List([item])) if item == "selector") {
+            let message = "`role` applies only to a list of selectors in a table that is not repeatable";
+            self.report(role.span(), message, "write type = [\"selector\"], or remove `role`");
+        } else if !role.get_ref().starts_with(&prefix) || !is_valid_name(role.get_ref()) {
+            let help = format!("start with the playbook's name, as in \"{prefix}server\"");
+            self.report(role.span(), "this is not a valid role name", help);
+        }
+        Some(leak(role.get_ref()))
     }
 
     fn key_check(&mut self, raw: &RawSetting) -> Option<KeyCheck> {

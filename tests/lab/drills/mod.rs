@@ -28,6 +28,7 @@ mod public_certificate;
 mod clients;
 mod components;
 mod confirmation;
+mod consul_nomad;
 mod partition;
 mod data_disk;
 mod database;
@@ -193,6 +194,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     k3s_ingress::DRILLS,
     k3s_operations::DRILLS,
     apps::DRILLS,
+    consul_nomad::DRILLS,
     url::DRILLS,
     public_certificate::DRILLS,
     truenas::DRILLS,

@@ -1,0 +1,171 @@
+#!/usr/bin/python3 -B
+"""Managed by hacluster. Maintains the ACLs, the gossip key and the snapshots of Consul, from one of its servers."""
+
+import json
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from http.client import HTTPConnection, HTTPException
+from pathlib import Path
+from typing import Any
+
+SETTINGS = json.loads(Path("/etc/hacluster/consul.json").read_text())
+SNAPSHOTS = Path("/var/backups/consul")
+KEYRINGS = [Path("/var/lib/consul/serf", name) for name in ("local.keyring", "remote.keyring")]
+ANONYMOUS_ACCESSOR = "00000000-0000-0000-0000-000000000002"
+INITIAL_TOKEN_DESCRIPTIONS = ("Master Token", "Initial Management Token")
+POLICIES = {
+    "hacluster-anonymous": """
+        node_prefix "" { policy = "read" }
+        service_prefix "" { policy = "read" }
+    """,
+    "hacluster-agent": """
+        node_prefix "" { policy = "write" }
+        service_prefix "" { policy = "read" }
+        service "pg-primary" { policy = "write" }
+        service "pg-replica" { policy = "write" }
+    """,
+    "hacluster-service": """
+        agent_prefix "" { policy = "read" }
+        node_prefix "" { policy = "read" }
+        service_prefix "" { policy = "write" }
+        service "pg-primary" { policy = "read" }
+        service "pg-replica" { policy = "read" }
+    """,
+}
+
+# The method, path and body of a request.
+Request = tuple[str, str, Any]
+
+
+class Failure(Exception):
+    """An error that is reported without a traceback."""
+
+
+def call(method: str, path: str, body: Any = None, token: str = "management_token") -> Any:
+    connection = HTTPConnection("127.0.0.1", 8500, timeout=30)
+    try:
+        connection.request(method, f"/v1/{path}", body and json.dumps(body), {"X-Consul-Token": SETTINGS[token]})
+        response = connection.getresponse()
+        text = response.read().decode()
+    except (OSError, HTTPException) as error:
+        raise Failure(f"cannot reach Consul: {error}") from None
+    if response.status != 200:
+        raise Failure(f"{method} /v1/{path} failed: {text.strip()}")
+    return json.loads(text or "null")
+
+
+def policy_names(token: dict[str, Any]) -> list[str]:
+    return [policy["Name"] for policy in token.get("Policies") or []]
+
+
+def policy_changes() -> Iterator[Request]:
+    paths = {policy["Name"]: f"acl/policy/{policy['ID']}" for policy in call("GET", "acl/policies")}
+    for name, rules in POLICIES.items():
+        if name not in paths or call("GET", paths[name])["Rules"] != rules:
+            yield "PUT", paths.get(name, "acl/policy"), {"Name": name, "Rules": rules}
+
+
+def token_changes() -> Iterator[Request]:
+    """Yields the requests that create the current tokens and revoke their predecessors."""
+    missing = {f"hacluster-{kind}": SETTINGS[f"{kind}_token"] for kind in ("agent", "service")}
+    managed = [*missing, *INITIAL_TOKEN_DESCRIPTIONS]
+    for token in call("GET", "acl/tokens"):
+        path, name, policies = f"acl/token/{token['AccessorID']}", token["Description"], policy_names(token)
+        if token["AccessorID"] == ANONYMOUS_ACCESSOR and "hacluster-anonymous" not in policies:
+            links = [{"Name": policy} for policy in [*policies, "hacluster-anonymous"]]
+            yield "PUT", path, call("GET", path) | {"Policies": links}
+        elif name in managed:
+            secret = call("GET", path)["SecretID"]
+            if secret == missing.get(name) and name in policies:
+                del missing[name]
+            elif secret != SETTINGS["management_token"]:
+                yield "DELETE", path, None
+    for name, secret in missing.items():
+        yield "PUT", "acl/token", {"Description": name, "SecretID": secret, "Policies": [{"Name": name}]}
+
+
+def check_acl() -> None:
+    if any(policy_changes()) or any(token_changes()):
+        raise Failure("the ACL policies or tokens differ")
+
+
+def apply_acl() -> None:
+    # A new leader accepts the management token only after it has initialized the ACL system.
+    deadline = time.monotonic() + 60
+    while True:
+        try:
+            for changes in (policy_changes, token_changes):
+                for request in changes():
+                    call(*request)
+            return
+        except Failure:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(1)
+
+
+def check_federation() -> None:
+    """Checks that the tokens of the primary datacenter have been replicated to this one."""
+    for token in ("management_token", "agent_token", "service_token"):
+        call("GET", "acl/token/self", token=token)
+
+
+def check_key() -> None:
+    if any(json.loads(path.read_text()) != [SETTINGS["gossip_key"]] for path in KEYRINGS):
+        raise Failure("the keyring differs from the gossip key")
+
+
+def rotate_key() -> None:
+    # An agent that misses the new key cannot rejoin.
+    for datacenter in datacenters():
+        for check in call("GET", f"health/state/critical?dc={datacenter}"):
+            if check["CheckID"] == "serfHealth":
+                raise Failure(f"cannot change the gossip key while {check['Node']} is down")
+    new = SETTINGS["gossip_key"]
+    call("POST", "operator/keyring", {"Key": new})
+    call("PUT", "operator/keyring", {"Key": new})
+    for old in {key for pool in call("GET", "operator/keyring") for key in pool["Keys"]} - {new}:
+        call("DELETE", "operator/keyring", {"Key": old})
+
+
+def datacenters() -> list[str]:
+    return sorted(set(SETTINGS["servers"].values()))
+
+
+def save_snapshot(datacenter: str) -> bool:
+    """Saves and verifies one snapshot. Old snapshots are deleted only after a success."""
+    directory = SNAPSHOTS / datacenter
+    directory.mkdir(exist_ok=True)
+    partial = directory / "partial"
+    save = ["timeout", "120", "/usr/local/sbin/consul", "snapshot", "save", f"-datacenter={datacenter}", str(partial)]
+    if subprocess.run(save).returncode or subprocess.run(["sync", partial]).returncode:
+        return False
+    partial.replace(directory / time.strftime("%Y%m%dT%H%M%SZ.snap", time.gmtime()))
+    for old in sorted(directory.glob("*.snap"))[: -SETTINGS["snapshot_retention"]]:
+        old.unlink()
+    return True
+
+
+def snapshot() -> None:
+    if failed := [datacenter for datacenter in datacenters() if not save_snapshot(datacenter)]:
+        raise Failure(f"cannot save a snapshot of {', '.join(failed)}")
+
+
+COMMANDS: dict[str, Callable[[], None]] = {
+    "check-acl": check_acl,
+    "apply-acl": apply_acl,
+    "check-federation": check_federation,
+    "check-key": check_key,
+    "rotate-key": rotate_key,
+    "snapshot": snapshot,
+}
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2 or sys.argv[1] not in COMMANDS:
+        sys.exit(f"usage: hacluster-consul {'|'.join(COMMANDS)}")
+    try:
+        COMMANDS[sys.argv[1]]()
+    except Failure as failure:
+        sys.exit(str(failure))

@@ -1,0 +1,80 @@
+//! Tests of the layout, the validation and the rendered files of Consul and Nomad.
+
+use hacluster::inventory;
+use hacluster::resource::Kind;
+use hacluster::secrets::Secrets;
+use serde_json::{Value, json};
+
+use super::{Cluster, NOW};
+
+const INVENTORY: &str = include_str!("../lab/drills/consul_nomad/cluster.toml");
+const SECRETS: &str = "registry postgres-shop consul-gossip_key consul-management_token consul-agent_token \
+    consul-service_token nomad-gossip_key nomad-management_token";
+
+fn cluster_with(from: &str, to: &str) -> Cluster {
+    let inventory = inventory::parse("cluster.toml", INVENTORY.replace(from, to).as_bytes()).unwrap();
+    let names: Vec<&str> = SECRETS.split(' ').collect();
+    Cluster::with_secrets(inventory, &Secrets::generate("sites", NOW).unwrap().with_generated(&names))
+}
+
+fn consul_settings(cluster: &Cluster, host: &str) -> Value {
+    let text = cluster.file_text(&format!("{host}/file:/etc/consul.d/consul.json"));
+    serde_json::from_str(&cluster.secrets.mask().redact(&text)).unwrap()
+}
+
+#[test]
+fn each_site_is_a_consul_group_and_only_servers_are_members() {
+    let cluster = cluster_with("", "");
+    let members = cluster
+        .resources
+        .iter()
+        .filter_map(|one| Some(format!("{} {}", one.group_member()?.group, one.host()?)));
+    let expected =
+        "consul@north node1, consul@south node2, consul@west node3, nomad node1, nomad node2, nomad node3";
+    assert_eq!(members.collect::<Vec<_>>().join(", "), expected);
+    let client = consul_settings(&cluster, "nas");
+    assert_eq!(client["retry_join"], json!(["192.168.15.101"]));
+    assert_eq!(client["acl"]["tokens"].as_object().unwrap().keys().collect::<Vec<_>>(), ["agent"]);
+}
+
+#[test]
+fn consul_settings_follow_the_version_and_derived_secrets_are_redacted() {
+    for (version, token, tls) in
+        [("v1.7.3", "master", ""), ("v2.0.3", "initial_management", "/tls/internal_rpc")]
+    {
+        let cluster = cluster_with("[consul]", &format!("[consul]\nversion = {version:?}"));
+        let settings = consul_settings(&cluster, "node1");
+        assert_eq!(settings.pointer(tls).unwrap()["verify_server_hostname"], true);
+        assert!(settings["acl"]["tokens"][token].as_str().unwrap().contains("consul-management_token"));
+        assert!(settings["encrypt"].as_str().unwrap().contains("consul-gossip_key"));
+    }
+}
+
+#[test]
+fn an_application_becomes_a_job_with_literal_arguments() {
+    let keys = "cpu = \"1.5\"\nmemory = \"1Gi\"\ncommand = [\"${HOME}\"]\nhosts = [\"nas\", \"node2\"]";
+    let cluster = cluster_with("replicas          = 2", keys);
+    assert!(cluster.resources.iter().all(|resource| resource.playbook != "app-docker"));
+    let Kind::NomadJob(job) = cluster.resolved_kind("cluster/nomad_job:app-web", |_| ()) else { panic!() };
+    let job: Value = serde_json::from_str(job.text.as_ref().unwrap().expose()).unwrap();
+    let group = &job["TaskGroups"][0];
+    assert_eq!((&group["Count"], &job["Constraints"][0]["RTarget"]), (&json!(2), &json!("node2,nas")));
+    assert_eq!(group["Tasks"][0]["Resources"], json!({ "CPU": 1500, "MemoryMB": 1024 }));
+    assert_eq!(group["Tasks"][0]["Config"]["args"], json!(["$${HOME}"]));
+}
+
+#[test]
+fn invalid_layouts_are_rejected() {
+    for (from, to, expected) in [
+        ("[consul]\nservers = [\"@control\"]", "[consul]\nservers = [\"node1\"]", "south has 0 servers"),
+        ("[consul]", "[consul]\nprimary_datacenter = \"east\"", "no datacenter is named"),
+        ("[nomad]\nservers = [", "[nomad]\nservers = [\"nas\", ", "odd number of servers"),
+        ("[nomad]\nservers = [", "[nomad]\nservers = [\"@typo\", ", "selects no node"),
+        ("replicas          = 2", "replicas = 4", "needs the port of one node"),
+        ("replicas          = 2", "cpu_limit = \"1\"", "not available for an application on Nomad"),
+        ("\"02:30\"", "\"*:*:30\"", "a periodic Nomad job cannot express"),
+    ] {
+        let error = inventory::parse("cluster.toml", INVENTORY.replace(from, to).as_bytes()).unwrap_err();
+        assert!(error.to_string().contains(expected), "{to}: {error}");
+    }
+}
