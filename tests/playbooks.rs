@@ -32,6 +32,7 @@ mod restart_policy;
 mod rotation;
 mod schemas;
 mod shell;
+mod sites;
 mod sshd;
 mod mock_server;
 mod systems;

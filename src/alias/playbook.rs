@@ -13,7 +13,7 @@ const CODE: &str = "HAC-W125";
 const PLAYBOOK_REFERENCES: [&str; 4] =
     ["playbook.name", "playbook.needs", "playbook.after", "patch.playbook"];
 /// The playbook keys whose values are names of steps in the same playbook.
-const STEP_REFERENCES: [&str; 3] = ["step.after", "step.needs", "step.notify"];
+const STEP_REFERENCES: [&str; 4] = ["step.after", "step.after_all", "step.needs", "step.notify"];
 
 /// Returns `pattern` and, if it matches a key of a step, also the pattern for that key in a patch's
 /// `[[replace]]` table.

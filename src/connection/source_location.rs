@@ -7,6 +7,7 @@ use crate::error::Failure;
 use crate::exec::RunSummary;
 use crate::inventory::Host;
 use crate::plan::{Unreachable, UnreachableKind};
+use crate::registry::config::Guest;
 use crate::report::problems::{format_location, quote_location};
 use crate::workspace::Workspace;
 
@@ -21,6 +22,10 @@ pub(crate) fn annotate_unreachable(workspace: &Workspace, hosts: &mut BTreeMap<S
         }
         if error.kind == UnreachableKind::Silent && is_managed_nas_guest(workspace, host) {
             error.why.push_str("\nthis node runs on TrueNAS; run `hacluster apply` to create or start it");
+        }
+        let is_container = Guest::all(&workspace.inventory).iter().any(|guest| *guest.node.name == **host);
+        if is_container && matches!(error.kind, UnreachableKind::Silent | UnreachableKind::NoRoute) {
+            error.why.push_str("\nthis node is a container; `hacluster apply` creates or starts it");
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::facts::Facts;
 use crate::inventory::Host;
 use crate::problem::Problem;
+use crate::registry::config::Overlay;
 use crate::workspace::Workspace;
 
 /// Reports the nodes whose SSH host leads to another node, where a command would act on the wrong data.
@@ -18,6 +19,10 @@ pub(crate) fn swapped_nodes(workspace: &Workspace, facts: &BTreeMap<String, Fact
 
 /// Reports the nodes that lack their cluster address. Such a node can be inspected, but not configured.
 pub(crate) fn missing_addresses(workspace: &Workspace, facts: &BTreeMap<String, Facts>) -> Vec<Problem> {
+    // An overlay's playbook assigns the address before it configures anything else.
+    if Overlay::of(&workspace.inventory).is_some() {
+        return Vec::new();
+    }
     without_address(workspace, facts)
         .map(|(host, _)| problem(workspace, host, &format!("does not have the address {}", host.address)))
         .collect()

@@ -199,8 +199,14 @@ impl<'a> Expansion<'a> {
             first.hosts.push(instance.host.to_owned());
             return Ok(());
         }
-        if let (Kind::Package(first), Kind::Package(other)) = (&mut first.kind, kind) {
-            first.on = first.on.union(&other.on);
+        if let (Kind::Package(package), Kind::Package(other)) = (&mut first.kind, kind) {
+            package.on = package.on.union(&other.on);
+            // The package belongs to the step that requires it earliest.
+            if instance.step.phase < first.phase {
+                (first.playbook, first.group) = (instance.playbook.name.clone(), instance.playbook.group);
+                (first.step, first.phase) = (instance.step.name.clone(), instance.step.phase);
+                first.location = instance.step.location.clone();
+            }
             return Ok(());
         }
         if let (Kind::AptRepository(first), Kind::AptRepository(other)) = (&mut first.kind, kind)

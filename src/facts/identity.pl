@@ -15,7 +15,9 @@ sub identity {
     print "container=yes\n" if -e '/run/systemd/container';
     print "systemd=yes\n" if -d '/run/systemd/system';
     print "watchdog=yes\n" if -e '/dev/watchdog';
-    print map { /^CapBnd:\s*(.*)/ ? "caps=$1\n" : () } lines('/proc/1/status');
+    # The capabilities of an unprivileged container do not extend to the machine's clock.
+    my $is_unprivileged = grep { !/^\s*0\s+0\s+4294967295$/ } lines('/proc/self/uid_map');
+    print map { /^CapBnd:\s*(.*)/ ? 'caps=' . ($is_unprivileged ? 0 : $1) . "\n" : () } lines('/proc/1/status');
     print map { -d "/sys/class/net/$_" ? "interface=$_\n" : () } names('/sys/class/net');
     runs();
     disks();

@@ -214,14 +214,15 @@ impl<'a> GraphBuilder<'a> {
                 for other in by_step.get(&(resource.playbook.as_str(), name)).into_iter().flatten() {
                     let (this, that) = (self.nodes[index], self.nodes[*other]);
                     let other = &self.resources[*other];
-                    if !is_same_scope(resource, other) {
+                    if why != AFTER_ALL && !is_same_scope(resource, other) {
                         continue;
                     }
                     // A failed member does not block a run-once step, because the gate decides
                     // whether the group is healthy enough. A failed run-once step does block the
                     // members, because they would lack its result.
                     let waits_for_members = resource.once.is_some() && other.once.is_none();
-                    let soft = why == AFTER && waits_for_members && resource.group.is_some();
+                    let soft = (why == AFTER && waits_for_members && resource.group.is_some())
+                        || (why == AFTER_ALL && resource.hosts != other.hosts);
                     let (from, to) = if why == NOTIFY { (this, that) } else { (that, this) };
                     self.add_edge(from, to, why, soft);
                 }
@@ -251,11 +252,13 @@ impl<'a> GraphBuilder<'a> {
 
 const NEEDS: &str = "declared with `needs`";
 const AFTER: &str = "declared with `after`";
+const AFTER_ALL: &str = "declared with `after_all`";
 const NOTIFY: &str = "declared with `notify`";
 
 /// Returns the steps that `step` refers to, each with the edge reason for the key that names it.
 fn referenced_steps(step: &Step) -> impl Iterator<Item = (&str, &'static str)> {
-    let lists = [(&step.needs, NEEDS), (&step.after, AFTER), (&step.notify, NOTIFY)];
+    let lists =
+        [(&step.needs, NEEDS), (&step.after, AFTER), (&step.after_all, AFTER_ALL), (&step.notify, NOTIFY)];
     lists.into_iter().flat_map(|(list, why)| list.iter().map(move |(name, _)| (name.as_str(), why)))
 }
 

@@ -159,6 +159,8 @@ table! {
         site: Option<Name>;
         /// failure domain: the physical machine, if the node is a virtual machine or container
         hypervisor: Option<Name>;
+        /// LXC container that hacluster creates for the node, on the `[[proxmox]]` server named in `hypervisor`
+        container: Option<Container>;
         /// failure domain: the circuit or UPS that powers the node
         power_feed: Option<Name>;
         /// failover priority among equally up-to-date replicas; the highest wins, and 0 is never promoted
@@ -167,6 +169,22 @@ table! {
         nosync: bool = false;
         /// PostgreSQL parameters for this node only; they override `postgres.parameters` and tuning
         postgres_parameters: BTreeMap<String, Scalar>;
+    }
+}
+
+table! {
+    /// `[node.container]`
+    Container {
+        /// ID of the container in Proxmox
+        id: u32;
+        /// number of CPU cores
+        cores: u32 = 2;
+        /// memory limit in MiB
+        memory_mib: u32 = 4096;
+        /// size of the root disk in GiB; it can only grow
+        disk_gib: u32 = 20;
+        /// address on the bridge, if the cluster has an overlay network; defaults to `ssh_host`
+        address: Option<Ipv4Addr>;
     }
 }
 

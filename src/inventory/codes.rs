@@ -148,6 +148,11 @@ const CODES: &[(&str, &str)] = &[
         "A change of PostgreSQL's certificate would interrupt replication. The nodes must trust a CA before a server presents its certificate, and for as long as a server does.",
     ),
     ("HAC-E194", "`ssh_host` does not lead to exactly the machine that has the node's `address`."),
+    (
+        "HAC-E310",
+        "The overlay network would not connect all nodes, would carry hacluster's own SSH connections, or conflicts with a setting that requires a LAN.",
+    ),
+    ("HAC-E311", "A node's container has no Proxmox server, an invalid size or ID, or an unusable address."),
     ("HAC-E067", "A replication slot would receive no changes, or PostgreSQL or Patroni would reject it."),
     (
         "HAC-E060",

@@ -16,7 +16,7 @@ use super::virtual_router::VirtualRouter;
 use crate::registry::config::Contents;
 use crate::registry::config::PostgresInstance;
 use crate::registry::config::reserved_memory;
-use crate::registry::config::{DockerApp, NodeSizing, Route, Server};
+use crate::registry::config::{DockerApp, Guest, NodeSizing, Overlay, Route, Server};
 use crate::registry::config::{cron_jobs, image_digests, ingress_apps};
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
@@ -55,6 +55,8 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "dns_records": dns_records(tables),
         "with": roles.collect::<Map<_, _>>(),
         "virtual_routers": virtual_routers(tables, hosts),
+        "overlay": Overlay::of(tables).map(|overlay| overlay.variables(tables)),
+        "containers": Guest::all(tables).iter().map(Guest::variables).collect::<Vec<_>>(),
         "reach": reach(tables, hosts),
         "s3_host": endpoint_authority(&tables.s3.endpoint),
         "step_timeout": tables.ssh.step_timeout.length().as_secs(),

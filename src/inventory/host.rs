@@ -9,15 +9,16 @@ use super::jump::JumpHost;
 use super::port_map::member_port;
 use super::role::NodeAttributes;
 use super::roles::roles;
-use super::tables::Tables;
+use super::tables::{DeclaredTable, Tables};
 use super::value::address::Cidr;
 use super::value::text::Name;
+use crate::registry::config::{HYPERVISOR, Overlay, hypervisors};
 
 /// The host name and role of the TrueNAS system that runs the NAS node.
 const TRUENAS: &str = "truenas";
-/// The SSH user of a NAS node that hacluster created.
-const APP_SSH_USER: &str = "root";
-const APP_SSH_PORT: u16 = 22;
+/// The SSH user of a node that hacluster created.
+const GUEST_SSH_USER: &str = "root";
+const GUEST_SSH_PORT: u16 = 22;
 
 /// A member of Patroni's etcd cluster. Its URLs always use the node's IP address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -82,15 +83,23 @@ impl Host {
     pub fn is_truenas(&self) -> bool {
         self.has(TRUENAS)
     }
+
+    /// Returns true for a system that runs nodes, but is not a cluster member itself.
+    pub fn is_hypervisor(&self) -> bool {
+        self.is_truenas() || self.path.starts_with(HYPERVISOR)
+    }
 }
 
 /// Returns all nodes: the `[[node]]` tables in file order, then the NAS, then the TrueNAS system if
-/// `truenas.runs_on` is set.
+/// `truenas.runs_on` is set, then the other hypervisors.
 pub fn hosts(tables: &Tables) -> Vec<Host> {
     let mut hosts: Vec<Host> = (0..tables.node.len()).map(|index| node(tables, index)).collect();
     if tables.truenas.enabled.on() {
         hosts.push(nas(tables, hosts.len()));
         hosts.extend(tables.truenas.runs_on.map(|address| truenas_host(tables, address, hosts.len())));
+    }
+    for table in hypervisors(tables) {
+        hosts.push(hypervisor(tables, &table, hosts.len()));
     }
     hosts
 }
@@ -102,6 +111,11 @@ fn node(tables: &Tables, index: usize) -> Host {
     let roles = roles(tables, &seat, &node.roles);
     let votes = u32::from(roles.contains(&"etcd"));
     let domains = [&node.site, &node.power_feed, &node.hypervisor].map(Option::as_ref);
+    let (user, port) = if node.container.is_some() {
+        (GUEST_SSH_USER, GUEST_SSH_PORT)
+    } else {
+        (&*tables.ssh.user, tables.ssh.port)
+    };
     Host {
         name: node.name.to_string(),
         failure_domains: domain_names(tables, node.address, domains),
@@ -114,8 +128,8 @@ fn node(tables: &Tables, index: usize) -> Host {
         nosync: node.nosync,
         index,
         ssh_host: ssh_host(node.ssh_host.as_deref(), node.address),
-        ssh_user: node.user.as_ref().unwrap_or(&tables.ssh.user).to_string(),
-        ssh_port: node.port.unwrap_or(tables.ssh.port),
+        ssh_user: node.user.as_deref().unwrap_or(user).to_owned(),
+        ssh_port: node.port.unwrap_or(port),
         ssh_jump: node.jump.as_ref().unwrap_or(&tables.ssh.jump).clone(),
         interface: interface(tables, node.address, node.interface.as_deref()),
         subnet: tables.lan_meant(node.address).subnet,
@@ -145,8 +159,8 @@ fn nas(tables: &Tables, index: usize) -> Host {
         nosync: nas.nosync,
         index,
         ssh_host: ssh_host(nas.ssh_host.as_deref().filter(|_| !is_app), nas.address),
-        ssh_user: if is_app { APP_SSH_USER.to_owned() } else { truenas_user(tables) },
-        ssh_port: if is_app { APP_SSH_PORT } else { nas.port.unwrap_or(tables.ssh.port) },
+        ssh_user: if is_app { GUEST_SSH_USER.to_owned() } else { truenas_user(tables) },
+        ssh_port: if is_app { GUEST_SSH_PORT } else { nas.port.unwrap_or(tables.ssh.port) },
         ssh_jump: nas.jump.as_ref().unwrap_or(&tables.ssh.jump).clone(),
         interface: interface(tables, nas.address, nas.interface.as_deref()).filter(|_| !is_app),
         subnet: tables.lan_meant(nas.address).subnet,
@@ -186,6 +200,21 @@ fn truenas_host(tables: &Tables, address: Ipv4Addr, index: usize) -> Host {
     }
 }
 
+fn hypervisor(tables: &Tables, table: &DeclaredTable<'_>, index: usize) -> Host {
+    let address = table.text("address").parse().unwrap_or(Ipv4Addr::UNSPECIFIED);
+    Host {
+        name: table.text("name").to_owned(),
+        roles: vec![HYPERVISOR],
+        ssh_host: address.to_string(),
+        ssh_user: table.text("user").to_owned(),
+        ssh_port: table.port("port").unwrap_or(tables.ssh.port),
+        ssh_jump: tables.ssh.jump.clone(),
+        interface: None,
+        path: table.path.clone(),
+        ..truenas_host(tables, address, index)
+    }
+}
+
 /// Returns the node's own tags plus the name of its site.
 fn tags(tables: &Tables, address: Ipv4Addr, own: &[Name]) -> Vec<Name> {
     let site = tables.lan_of(address).and_then(|lan| lan.name);
@@ -193,7 +222,8 @@ fn tags(tables: &Tables, address: Ipv4Addr, own: &[Name]) -> Vec<Name> {
 }
 
 fn interface(tables: &Tables, address: Ipv4Addr, own: Option<&str>) -> Option<String> {
-    own.or_else(|| tables.lan_of(address)?.interface).map(str::to_owned)
+    let overlay = Overlay::of(tables).map(|overlay| overlay.interface);
+    overlay.or(own).or_else(|| tables.lan_of(address)?.interface).map(str::to_owned)
 }
 
 /// The letters that distinguish the names of etcd members on one node. A node can therefore have at most 26

@@ -34,7 +34,7 @@ pub struct Tables {
 #[derive(Debug, Clone)]
 pub(crate) struct DeclaredTable<'t> {
     /// The path of the table, such as `app[1]`.
-    path: String,
+    pub(super) path: String,
     pub(crate) values: &'t Json,
 }
 

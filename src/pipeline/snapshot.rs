@@ -144,6 +144,11 @@ async fn run_preflight_checks(
         &reading.observed,
         reading.selected_changes(),
     ));
+    reading.refusals.extend(requirements::incomplete_overlay(
+        workspace,
+        &reading.observed,
+        reading.selected_changes(),
+    ));
     reading.refusals.extend(probed.blockers);
     reading.refusals.extend(requirements::lost_timescaledb_extension(workspace, &reading.observed));
     reading.refusals.extend(requirements::major_version_mismatch(

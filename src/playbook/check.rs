@@ -32,7 +32,7 @@ pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
                 .help("give each step of a playbook a unique name"),
             );
         }
-        for (name, span) in step.after.iter().chain(&step.needs).chain(&step.notify) {
+        for (name, span) in step.after.iter().chain(&step.after_all).chain(&step.needs).chain(&step.notify) {
             let names = || steps.iter().map(|s| s.name.as_str()).collect::<Vec<_>>().join(", ");
             if !steps.iter().any(|s| &s.name == name) {
                 let help = match nearest(name, steps.iter().map(|s| s.name.as_str())) {

@@ -107,6 +107,8 @@ pub struct Step {
     /// The steps that run before this step. A run-once step of a group proceeds even if they failed on some
     /// members.
     pub after: Vec<(String, Range<usize>)>,
+    /// The steps that must have succeeded on this node, and have been attempted on all others.
+    pub after_all: Vec<(String, Range<usize>)>,
     /// The steps that must succeed before this step runs. A run-once step requires their success on every
     /// node.
     pub needs: Vec<(String, Range<usize>)>,

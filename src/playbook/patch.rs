@@ -100,7 +100,13 @@ impl Editor<'_> {
         let mut steps: Vec<Step> =
             read.filter_map(|step| step.map_err(|problem| self.problems.push(problem)).ok()).collect();
         for step in &mut steps {
-            for (name, _) in step.after.iter_mut().chain(&mut step.needs).chain(&mut step.notify) {
+            for (name, _) in step
+                .after
+                .iter_mut()
+                .chain(&mut step.after_all)
+                .chain(&mut step.needs)
+                .chain(&mut step.notify)
+            {
                 *name = self.current_name(name);
             }
         }
@@ -142,7 +148,7 @@ impl Editor<'_> {
                 step.after.extend(removed.after.iter().cloned());
                 step.needs.extend(removed.needs.iter().cloned());
             }
-            for references in [&mut step.after, &mut step.needs, &mut step.notify] {
+            for references in [&mut step.after, &mut step.after_all, &mut step.needs, &mut step.notify] {
                 references.retain(|(other, _)| *other != *removed.name);
             }
         }

@@ -130,6 +130,8 @@ macro_rules! raw_step {
             confirm: bool,
             #[serde(default)]
             serial: bool,
+            #[serde(default)]
+            after_all: Vec<Text>,
             limit: Option<ArcStr>,
             each: Option<Text>,
             package: Option<PackageList>,
@@ -251,6 +253,7 @@ pub(super) fn read_step(
         once: raw.once,
         confirm: raw.confirm,
         serial: raw.serial,
+        after_all: raw.after_all.into_iter().map(spanned).collect(),
         limit: raw.limit.or(is_package.then(|| "packages".into())),
         uses_item: (playbook_has_each || raw.each.is_some()) && kind.uses_item(),
         each: raw.each.map(spanned),

@@ -12,6 +12,7 @@ use crate::inventory::Host;
 use crate::ledger::Ledger;
 use crate::plan::{Assessment, ObservedState};
 use crate::problem::Problem;
+use crate::registry::config::{JOINED_MARKER, Overlay};
 use crate::report::problems::format_location;
 use crate::workspace::Workspace;
 
@@ -99,6 +100,25 @@ pub(crate) fn lost_timescaledb_extension(workspace: &Workspace, observed: &Obser
     })
 }
 
+/// Returns a refusal if the selected changes would create an overlay network without some of its nodes.
+pub(crate) fn incomplete_overlay<'a>(
+    workspace: &Workspace,
+    observed: &ObservedState,
+    mut chosen: impl Iterator<Item = &'a Assessment>,
+) -> Option<String> {
+    let overlay = Overlay::of(&workspace.inventory)?;
+    let nodes =
+        || workspace.hosts.iter().filter(|host| host.has(overlay.name)).map(|host| host.name.as_str());
+    let missing: Vec<&str> = nodes().filter(|name| observed.unreachable.contains_key(*name)).collect();
+    let is_new = nodes()
+        .filter_map(|name| observed.facts.get(name))
+        .all(|facts| facts.paths.get(JOINED_MARKER).is_some_and(|marker| marker.present().is_none()));
+    let changes_nodes = chosen.any(|change| nodes().any(|name| change.host == name));
+    (is_new && changes_nodes && !missing.is_empty()).then(|| {
+        format!("a new overlay network requires all nodes, but SSH fails for {}", missing.join(", "))
+    })
+}
+
 /// Returns a message for each host that has selected changes and lacks its configured network
 /// interface.
 pub(crate) fn missing_interfaces<'a>(
@@ -108,7 +128,7 @@ pub(crate) fn missing_interfaces<'a>(
 ) -> Vec<String> {
     let changed_hosts: BTreeSet<&str> = chosen.map(|one| one.host.as_str()).collect();
     let describe_missing = |host: &Host| {
-        let configured = host.interface.as_deref()?;
+        let configured = host.interface.as_deref().filter(|_| Overlay::of(&workspace.inventory).is_none())?;
         let identity = &observed.facts.get(&host.name)?.identity;
         if identity.interfaces.is_empty() || identity.interfaces.iter().any(|one| one.name == configured) {
             return None;

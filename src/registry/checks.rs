@@ -9,9 +9,11 @@ use crate::component::haproxy::checks as haproxy;
 use crate::component::ingress::checks as ingress;
 use crate::component::k3s::checks as k3s;
 use crate::component::metallb::checks as metallb;
+use crate::component::overlay::checks as overlay;
 use crate::component::patroni::checks as patroni;
 use crate::component::pgbouncer::checks as pgbouncer;
 use crate::component::postgres::checks as postgres;
+use crate::component::proxmox::checks as proxmox;
 use crate::component::service_parameters;
 use crate::inventory::Inventory;
 use crate::inventory::check::free::FreeAddresses;
@@ -50,6 +52,13 @@ const RULES: &[Rule] = &[
     sites::duplicate_names,
     sites::overlapping_subnets,
     sites::candidates_outside_vip_lan,
+    overlay::ssh_through_overlay,
+    overlay::incompatible_settings,
+    overlay::tailscale_subnet,
+    overlay::wireguard_endpoints,
+    overlay::wireguard_clients,
+    proxmox::missing_hypervisors,
+    proxmox::containers,
     failure_domains::lost_quorums,
     failure_domains::only_backup,
     failure_domains::missing_sites,

@@ -6,6 +6,7 @@ pub(crate) use crate::component::edge::config::Route;
 pub(crate) use crate::component::ingress::config::Certificate;
 pub(crate) use crate::component::k3s::config::pinned_images::image_digests;
 pub(crate) use crate::component::k3s::config::reserved_memory::reserved_memory;
+pub(crate) use crate::component::overlay::config::{JOINED_MARKER, Overlay};
 pub(crate) use crate::component::postgres::config::Packages;
 pub(crate) use crate::component::postgres::config::contents::Contents;
 pub(crate) use crate::component::postgres::config::existing::ExistingSettings;
@@ -14,3 +15,4 @@ pub(crate) use crate::component::postgres::config::objects::{
 };
 pub(crate) use crate::component::postgres::config::server::Server;
 pub(crate) use crate::component::postgres::config::sizing::NodeSizing;
+pub(crate) use crate::component::proxmox::config::{Guest, HYPERVISOR, hypervisors};

@@ -29,6 +29,7 @@ macro_rules! each_kind {
             k3s_members K3sMembers: $crate::component::k3s::members::K3sMembers,
             k3s_token K3sToken: $crate::component::k3s::token::K3sToken,
             nomad_job NomadJob: $crate::component::nomad::job::NomadJob,
+            proxmox_container ProxmoxContainer: $crate::component::proxmox::container::ProxmoxContainer,
             patroni_config PatroniConfig: $crate::component::patroni::dynamic_config::PatroniConfig,
             patroni_restart PatroniRestart: $crate::component::patroni::restart::PatroniRestart,
             postgres_password PostgresPassword: $crate::component::postgres::password::PostgresPassword,

@@ -1,8 +1,8 @@
 //! Lists the components that contribute to `status` and to `explain faults`.
 
 use crate::component::{
-    alertmanager, app, docker, edge, etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, redis,
-    sentinel,
+    alertmanager, app, docker, edge, etcd, ingress, k3s, keepalived, overlay, patroni, pgbackrest, postgres,
+    redis, sentinel,
 };
 use crate::component::{consul, nomad};
 use crate::facts::Needs;
@@ -12,12 +12,13 @@ use crate::report::faults::{FaultsReport, LossOutcome, QuorumLosses, ServicePlac
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 14] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 15] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
     k3s::status::section,
     keepalived::status::section,
+    overlay::status::section,
     ingress::status::section,
     edge::status::section,
     app::status::section,
@@ -37,6 +38,7 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     edge::status::add_needs(inventory, host, needs);
     app::status::add_needs(inventory, host, needs);
     nomad::status::add_needs(host, needs);
+    overlay::status::add_needs(inventory, host, needs);
     patroni::promotion_hook::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);
     postgres::status::add_needs(inventory, host, needs);

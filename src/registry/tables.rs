@@ -18,7 +18,7 @@ use crate::inventory::s3::S3;
 use crate::inventory::table::{Table, optional, table};
 
 use crate::inventory::cluster::{
-    Cluster, ExternalSecret, Network, Node, Pinned, Secrets, Site, Ssh, Truenas, Vip,
+    Cluster, Container, ExternalSecret, Network, Node, Pinned, Secrets, Site, Ssh, Truenas, Vip,
 };
 
 table! {
@@ -74,6 +74,7 @@ pub(crate) const TABLES: &[(&str, &[Key])] = &[
     ("secrets", Secrets::KEYS),
     ("secrets.external", ExternalSecret::KEYS),
     ("node", Node::KEYS),
+    ("node.container", Container::KEYS),
     ("truenas", Truenas::KEYS),
     ("vip", Vip::KEYS),
     ("etcd", Etcd::KEYS),
@@ -129,7 +130,10 @@ pub(crate) fn distinctive_setting(name: &str) -> Option<&'static str> {
         "edge" => Some("acme_server"),
         "job" => Some("app"),
         "kamal" => Some("authorized_keys"),
+        "proxmox" => Some("ostemplate"),
         "route" => Some("upstreams"),
+        "tailscale" => Some("signing_fingerprint"),
+        "wireguard" => Some("key_seed"),
         _ => None,
     }
 }

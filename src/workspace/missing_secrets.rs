@@ -14,6 +14,7 @@ use crate::inventory::{SecretReference, nearest};
 use crate::ledger::Ledger;
 use crate::plan::ObservedState;
 use crate::problem::{Problem, Problems};
+use crate::registry::config::Guest;
 use crate::report::debug_log;
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsFileForm};
@@ -69,8 +70,14 @@ impl Workspace {
                 self.lost_secrets_error(format!("{file_name} is missing, but {host} was set up with it"))
             );
         }
-        if observed.facts.len() <= observed.unreachable.len() {
-            let (down, total) = (observed.unreachable.len(), self.hosts.len());
+        // A hypervisor without a ledger has not created its guests yet.
+        let is_uncreated = |guest: &Guest<'_>| {
+            observed.unreachable.contains_key(&*guest.node.name)
+                && observed.facts.contains_key(guest.hypervisor.text("name"))
+        };
+        let uncreated = Guest::all(&self.inventory).into_iter().filter(is_uncreated).count();
+        let (down, total) = (observed.unreachable.len() - uncreated, self.hosts.len());
+        if observed.facts.len() <= down {
             return Err(self.lost_secrets_error(format!(
                 "{file_name} is missing and may be in use on unreachable nodes ({down} of {total})"
             )));

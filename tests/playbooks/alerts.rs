@@ -125,6 +125,8 @@ fn every_alert_fires_and_stays_silent() {
         ),
         rules_with("'redis.persistence' = 'cache'\n'sentinel.enabled' = false"),
         rules_with("'postgres.synchronous' = true\n'truenas.failover_priority' = 0"),
+        super::sites::cluster_with("[tailscale]\n[monitoring]")
+            .file_text("node1/file:/etc/hacluster-monitoring/rules.yml"),
     ];
     let (cases, alerts) = (cases().alert, built_in_alerts());
     let names: BTreeSet<&String> = alerts.iter().map(|(_, alert)| alert.name.get_ref()).collect();

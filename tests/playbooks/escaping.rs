@@ -83,6 +83,8 @@ fn leaf_keys() -> Vec<(String, Accepts)> {
     let keys = schema.tables().flat_map(|(table, keys)| keys.iter().map(move |key| (table, key)));
     let keys =
         keys.map(|(table, key)| (format!("{table}.{}", key.name).trim_matches('.').to_owned(), key.accepts));
+    // These keys cannot join the full inventory. `sites.rs` and the inventory cases check their free text.
+    let keys = keys.filter(|(path, _)| !super::key_effects::is_about_sites(path));
     // No other key is read if `cluster.extends` does not name a file.
     keys.filter(|(path, _)| schema.keys(path).is_empty() && path != "cluster.extends").collect()
 }

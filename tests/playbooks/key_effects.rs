@@ -144,6 +144,8 @@ impl RenderedEffects {
         };
         let text = if let Kind::File(file) = &kind {
             file.text.as_ref().map(|text| cluster.secrets.mask().redact(text.expose()))
+        } else if let Kind::Command(command) = &kind {
+            command.stdin.as_ref().map(|text| cluster.secrets.mask().redact(text.expose()))
         } else {
             None
         };
@@ -253,7 +255,9 @@ fn is_about_monitoring(path: &str) -> bool {
 
 #[test]
 fn every_key_has_an_effect() {
-    assert!(check_keys(&unmonitored_inventory(), |path| !is_about_monitoring(path)) > 90);
+    assert!(
+        check_keys(&unmonitored_inventory(), |path| !is_about_monitoring(path) && !is_about_sites(path)) > 90
+    );
 }
 
 #[test]
@@ -261,11 +265,26 @@ fn every_monitoring_key_has_an_effect() {
     assert!(check_keys(&base_inventory(), is_about_monitoring) > 20);
 }
 
+/// Returns true for the keys that need their own inventory, because an overlay excludes VIPs.
+pub(super) fn is_about_sites(path: &str) -> bool {
+    ["wireguard", "tailscale", "proxmox", "node.container"].iter().any(|table| path.contains(table))
+}
+
+#[test]
+fn every_overlay_and_container_key_has_an_effect() {
+    let base = |table| super::sites::inventory_with(table).parse::<Table>().unwrap();
+    assert!(
+        check_keys(&base("[wireguard]"), |path| is_about_sites(path) && !path.contains("tailscale")) > 20
+    );
+    assert!(check_keys(&base("[tailscale]"), |path| path.contains("tailscale")) > 5);
+}
+
 /// Asserts that each selected key has an effect on `base`. Returns the number of keys.
 fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
     // Generate these secrets once, because manifests and verifiers are derived from them.
     let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(SECRET_NAMES);
+    let secrets = secrets.with_generated(&["wireguard-key_seed", "tailscale-auth_key"]);
     let cluster =
         || RenderedEffects::parse_cluster(&base.to_string(), &secrets).unwrap_or_else(|why| panic!("{why}"));
     let before = RenderedEffects::from_cluster(&cluster());

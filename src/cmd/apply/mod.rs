@@ -1,6 +1,6 @@
 //! The `apply` command: shows the plan, asks for confirmation, executes it and reports the result.
 
-pub(crate) mod nas_machine;
+pub(crate) mod guests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::state_dir::inventory_state_dir;
 use crate::workspace::{bundle_dir, limits};
-use nas_machine::MissingNasMachine;
+use guests::MissingGuests;
 
 /// A callback that asks the user for confirmation before any change. Its argument describes the data that
 /// would be destroyed.
@@ -58,8 +58,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         let question = format!("{lost}\nDo you want to perform these actions?");
         if approved { Ok(()) } else { consent::confirm_yes(ui, &question) }
     };
-    // Create a missing NAS machine first, because any other step may depend on it.
-    let missing = if is_full_apply { block_on(MissingNasMachine::detect(&workspace))?? } else { None };
+    // Create missing guests first, because any other step may depend on them.
+    let missing = if is_full_apply { block_on(MissingGuests::detect(&workspace))?? } else { None };
     if let Some(missing) = missing {
         let options = options_with_selection(&options, missing.creation_steps(&workspace)?);
         let exit = block_on(plan_and_apply(ui, &mut workspace, args, options, None, confirm))??;

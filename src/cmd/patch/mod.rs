@@ -130,7 +130,7 @@ async fn plan_nodes<'a>(
     // TrueNAS is an appliance with its own updater, and apt would damage it.
     let is_selected = |host: &&Host| {
         selection.includes_host(&host.name)
-            && !host.is_truenas()
+            && !host.is_hypervisor()
             && health.observed.facts.contains_key(&host.name)
     };
     let hosts: Vec<&Host> = workspace.hosts.iter().filter(is_selected).collect();

@@ -77,7 +77,7 @@ pub(crate) fn missing_sites(inventory: &Inventory) -> Vec<Problem> {
         let help = format!("add a line such as site = \"{example}\"");
         inventory.problem("HAC-W242", &host.path, message).warning().help(help)
     };
-    let has_no_site = |host: &&Host| !host.is_truenas() && !host.failure_domains.contains_key("site");
+    let has_no_site = |host: &&Host| !host.is_hypervisor() && !host.failure_domains.contains_key("site");
     hosts.iter().filter(has_no_site).map(warning).collect()
 }
 

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use crate::inventory::Inventory;
 use crate::problem::Problem;
+use crate::registry::config::Overlay;
 
 use super::free::{FreeAddresses, is_subnet_wrong, machines};
 
@@ -29,7 +30,10 @@ pub(crate) fn missing_database_vip(inventory: &Inventory, free: &FreeAddresses<'
     let path = if inventory.is_written("vip") { "vip" } else { "postgres" };
     let message = "[vip] has no `database`: PostgreSQL requires a VIP that follows the primary";
     let near = Ipv4Addr::from(u32::from(inventory.network.subnet.network()).saturating_add(200));
-    let help = format!("add database = \"...\" to [vip]; {}", free.hint("vip.database", near));
+    let help = match Overlay::of(inventory) {
+        Some(_) => "add [haproxy] instead, because an overlay network cannot have a VIP".to_owned(),
+        None => format!("add database = \"...\" to [vip]; {}", free.hint("vip.database", near)),
+    };
     vec![inventory.problem("HAC-E014", path, message).help(help)]
 }
 

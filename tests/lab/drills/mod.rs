@@ -97,6 +97,7 @@ mod secrets_recover;
 mod selected;
 mod sentinel;
 mod clock_skew;
+mod sites;
 mod slots;
 mod speed;
 mod backup_faults;
@@ -198,6 +199,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     url::DRILLS,
     public_certificate::DRILLS,
     truenas::DRILLS,
+    sites::DRILLS,
     redis_standby::DRILLS,
     vendor_repository::DRILLS,
     geodns::DRILLS,

@@ -23,11 +23,25 @@ build_otelcol() {
     go build -mod=mod -o program .
 }
 
+# A tar archive of tailscaled, which includes the CLI, its systemd unit, and the lab's coordination server. The
+# features that contact outside services are left out.
+build_tailscale() {
+    local tags
+    tags=ts_include_cli$(printf ,ts_omit_%s aws kube ssh systray tpm drive cloud captiveportal portmapper clientupdate)
+    cp "$LAB/tailscale/control.go" .
+    go mod init lab
+    go get -tool tailscale.com/cmd/tailscaled@v1.102.5
+    go build -tags "$tags" -ldflags=-s -o tailscaled tailscale.com/cmd/tailscaled
+    go build -tags "$tags" -ldflags=-s -mod=mod -o tailscale-control .
+    tar -cf program tailscaled tailscale-control -C "$(go list -f '{{.Dir}}' tailscale.com/cmd/tailscaled)" tailscaled.service
+}
+
 # ensure_program NAME: prints the path of the program, and builds it first if necessary.
 ensure_program() {
     local recipe=build_${1//-/_} path one work=$IMAGES/program-building
-    [[ " victoria-logs jaeger otelcol " == *" $1 "* ]] || die "lab program: unknown program $1"
-    path=$IMAGES/program-$1-$({ declare -f "$recipe"; [[ $1 != otelcol ]] || cat "$LAB/otelcol/main.go"; } | sha256sum | cut -c1-16)
+    [[ " victoria-logs jaeger otelcol tailscale " == *" $1 "* ]] || die "lab program: unknown program $1"
+    path=$IMAGES/program-$1-$({ declare -f "$recipe"; [[ $1 != otelcol ]] || cat "$LAB/otelcol/main.go"
+        [[ $1 != tailscale ]] || cat "$LAB/tailscale/control.go"; } | sha256sum | cut -c1-16)
     mkdir -p "$IMAGES"
     exec {one}>"$IMAGES/program.lock"
     flock "$one"

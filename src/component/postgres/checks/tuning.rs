@@ -72,7 +72,7 @@ fn percentage_problem(inventory: &Inventory, path: &str, value: &str) -> Option<
 
 pub(crate) fn node_parameters(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for host in inventory.hosts().iter().filter(|host| !host.is_truenas()) {
+    for host in inventory.hosts().iter().filter(|host| !host.is_hypervisor()) {
         let (table, parameters) =
             (format!("{}.postgres_parameters", host.path), parameters_of(inventory, host));
         if !parameters.is_empty() && !host.has("postgres") {

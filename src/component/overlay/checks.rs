@@ -1,0 +1,178 @@
+//! Rules for overlay networks.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use data_encoding::BASE64;
+use serde_json::Value;
+
+use super::config::{
+    NO_ENDPOINT, Overlay, TAILSCALE, WIREGUARD, declared_endpoint, endpoint, parse_endpoint,
+};
+use crate::inventory::{Cidr, Host, Inventory, Node};
+use crate::problem::Problem;
+
+const CODE: &str = "HAC-E310";
+
+/// Rejects the settings that would make SSH depend on the overlay.
+pub(crate) fn ssh_through_overlay(inventory: &Inventory) -> Vec<Problem> {
+    let Some(overlay) = Overlay::of(inventory) else { return Vec::new() };
+    let subnet = inventory.network.subnet;
+    let is_inside = |name: &str| {
+        name.parse().is_ok_and(|address| subnet.contains(address))
+            || (overlay == TAILSCALE && name.to_lowercase().contains(".ts.net"))
+    };
+    let depends_on_overlay =
+        |host: &&Host| is_inside(&host.ssh_host) || host.ssh_jump.iter().any(|jump| is_inside(&jump.host));
+    let problem = |host: &Host| {
+        let message = format!(
+            "the `ssh_host` or `jump` of {} is in the overlay, so an overlay fault would lock you out",
+            host.name
+        );
+        let help = format!(
+            "set `ssh_host` to the node's LAN or public address; it and any jump host must be outside {subnet}"
+        );
+        inventory.problem(CODE, &format!("{}.ssh_host", host.path), message).help(help)
+    };
+    let mut problems: Vec<_> = inventory.hosts().iter().filter(depends_on_overlay).map(problem).collect();
+    let firewall = &inventory.firewall;
+    let is_within = |source: &Cidr| subnet.contains(source.network()) && subnet.contains(source.broadcast());
+    if firewall.enabled.on() && firewall.ssh_from.iter().chain(&firewall.trust).all(is_within) {
+        let message = "`firewall.ssh_from` admits only the overlay, which hacluster does not use for SSH";
+        let help = "add the network from which you connect to each node's `ssh_host`";
+        problems.push(inventory.problem(CODE, "firewall.ssh_from", message).help(help));
+    }
+    problems
+}
+
+/// Rejects the settings that require a LAN, or that leave a node out of the overlay.
+pub(crate) fn incompatible_settings(inventory: &Inventory) -> Vec<Problem> {
+    let Some(overlay) = Overlay::of(inventory) else { return Vec::new() };
+    let mut problems = Vec::new();
+    let mut reject = |path: &str, help: &str| {
+        if inventory.is_written(path) {
+            let message = format!("`{path}` cannot be combined with [{}]", overlay.name);
+            problems.push(inventory.problem(CODE, path, message).help(help));
+        }
+    };
+    for path in ["vip.database", "vip.ingress", "vip.edge", "vip.kubernetes", "metallb.pool"] {
+        reject(
+            path,
+            "remove the line, because a VIP requires ARP; [haproxy] routes to the primary without one",
+        );
+    }
+    reject(
+        "site[0].subnet",
+        "remove [[site]] and set `site` on each node; all nodes share the overlay's subnet",
+    );
+    if inventory.truenas.enabled.on() {
+        reject("truenas.address", "declare the machine as a [[node]]");
+    }
+    if overlay == WIREGUARD && inventory.has_built_in(TAILSCALE.name) {
+        reject(TAILSCALE.name, "remove one of the two tables");
+    }
+    reject("network.gateway", "remove the line; [network] describes the overlay, which has no gateway");
+    reject(&format!("{}.hosts", overlay.name), "remove the line; every node joins the overlay");
+    let interface_help = format!("remove the line; the services use {}", overlay.interface);
+    reject("network.interface", &interface_help);
+    for host in inventory.hosts() {
+        reject(&format!("{}.interface", host.path), &interface_help);
+        if !host.has(overlay.name) {
+            reject(&format!("{}.roles", host.path), "keep the overlay's role; every node joins the overlay");
+        }
+    }
+    problems
+}
+
+pub(crate) fn tailscale_subnet(inventory: &Inventory) -> Vec<Problem> {
+    let (subnet, tailnet) = (inventory.network.subnet, Cidr::new(Ipv4Addr::new(100, 64, 0, 0), 10));
+    if Overlay::of(inventory) != Some(TAILSCALE) || tailnet.contains(subnet.network()) {
+        return Vec::new();
+    }
+    let problem =
+        inventory.problem(CODE, "network.subnet", format!("Tailscale assigns no addresses in {subnet}"));
+    vec![problem.help(format!("use the subnet {tailnet}, and move each node's LAN address to `ssh_host`"))]
+}
+
+/// Returns the entries of a table of strings in `[wireguard]`.
+fn entries<'i>(inventory: &'i Inventory, path: &str) -> impl Iterator<Item = (&'i str, &'i str)> {
+    let table = inventory.setting(path).filter(|_| Overlay::of(inventory) == Some(WIREGUARD));
+    let entries = table.and_then(Value::as_object).into_iter().flatten();
+    entries.map(|(key, value)| (key.as_str(), value.as_str().unwrap_or_default()))
+}
+
+pub(crate) fn wireguard_endpoints(inventory: &Inventory) -> Vec<Problem> {
+    let is_outside = |endpoint: SocketAddr| !matches!(endpoint.ip(), IpAddr::V4(own) if inventory.network.subnet.contains(own));
+    let invalid = |(name, text): (&str, &str)| {
+        let message = if !inventory.node.iter().any(|node| *node.name == *name) {
+            format!("there is no node {name:?}")
+        } else if text != NO_ENDPOINT && !parse_endpoint(inventory, text).is_some_and(is_outside) {
+            format!("the endpoint of {name} is not an IP address outside the overlay")
+        } else {
+            return None;
+        };
+        let help =
+            "map the name of a node to an address such as 203.0.113.7 or 203.0.113.7:51821, or to \"none\"";
+        Some(inventory.problem(CODE, &format!("wireguard.endpoints.{name}"), message).help(help))
+    };
+    let problems: Vec<_> = entries(inventory, "wireguard.endpoints").filter_map(invalid).collect();
+    let are_nodes_valid = problems.is_empty() && inventory.node.iter().all(|node| node.ssh_host.is_some());
+    if !are_nodes_valid || Overlay::of(inventory) != Some(WIREGUARD) {
+        return problems;
+    }
+    let unconnected = |(index, node): (usize, &Node)| {
+        let message = endpoint_conflict(inventory, node, &inventory.node[..index])?;
+        let help = format!(
+            "add endpoints.{} = \"ADDRESS:PORT\" to [wireguard], with a UDP port that leads to this node",
+            node.name
+        );
+        Some(inventory.problem(CODE, &format!("node[{index}].ssh_host"), message).help(help))
+    };
+    inventory.node.iter().enumerate().filter_map(unconnected).collect()
+}
+
+/// Describes why `node` could not connect with one of the `earlier` nodes.
+fn endpoint_conflict(inventory: &Inventory, node: &Node, earlier: &[Node]) -> Option<String> {
+    let public = |node: &Node| {
+        parse_endpoint(inventory, declared_endpoint(inventory, node).or(node.ssh_host.as_deref())?)
+    };
+    let name = &node.name;
+    if public(node).is_none() && declared_endpoint(inventory, node).is_none() {
+        return Some(format!(
+            "{name} has no WireGuard endpoint, because its `ssh_host` is not an IP address"
+        ));
+    }
+    earlier.iter().find_map(|other| {
+        if let Some(shared) = public(node).filter(|own| Some(*own) == public(other)) {
+            return Some(format!("{name} and {} have the same WireGuard endpoint {shared}", other.name));
+        }
+        let route = endpoint(inventory, node, other).or(endpoint(inventory, other, node));
+        route.is_none().then(|| {
+            format!(
+                "{name} and {} cannot connect, because neither has an endpoint or a usable `ssh_host`",
+                other.name
+            )
+        })
+    })
+}
+
+pub(crate) fn wireguard_clients(inventory: &Inventory) -> Vec<Problem> {
+    let subnet = inventory.network.subnet;
+    let is_free =
+        |address| subnet.contains(address) && inventory.node.iter().all(|node| node.address != address);
+    let mut keys = BTreeSet::new();
+    let invalid = |(address, key): (&str, &str)| {
+        let message = if !address.parse().is_ok_and(is_free) {
+            format!("{address:?} in `clients` is not a free address in {subnet}")
+        } else if !BASE64.decode(key.as_bytes()).is_ok_and(|bytes| bytes.len() == 32) {
+            format!("the value for {address} in `clients` is not a WireGuard public key")
+        } else if !keys.insert(key.to_owned()) {
+            format!("the client {address} has the public key of another client")
+        } else {
+            return None;
+        };
+        let help = "map a free overlay address to the output of `wg pubkey` on that client";
+        Some(inventory.problem(CODE, "wireguard.clients", message).help(help))
+    };
+    entries(inventory, "wireguard.clients").filter_map(invalid).collect()
+}

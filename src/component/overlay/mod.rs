@@ -1,0 +1,9 @@
+//! Overlay networks, whose tables are in `playbooks/wireguard.toml` and `playbooks/tailscale.toml`.
+//!
+//! A node's `address` is its address on the overlay, so other components need no special case. SSH uses
+//! `ssh_host`, which is always outside the overlay, so that a faulty overlay can be repaired.
+
+pub(crate) mod checks;
+pub(crate) mod config;
+pub(crate) mod keys;
+pub(crate) mod status;

@@ -1,0 +1,49 @@
+//! Drills of overlay networks and Proxmox containers. Each scenario is the shell script with the drill's name.
+
+use crate::command::Result;
+use crate::lab::{repository_root, seconds};
+use crate::runner::{Drill, Tier};
+use crate::stage::{Stage, StartState};
+
+const WIREGUARD: Drill = Drill {
+    name: "wireguard",
+    cases: &[],
+    tier: Tier::Full,
+    start_state: StartState::Fresh,
+    modifies_hosts: true,
+    expected: "no lock-out; the database survives a key rotation, an isolated site and a late overlay",
+    run: |stage| run_scenario(stage, "wireguard"),
+};
+
+pub const DRILLS: &[Drill] = &[
+    WIREGUARD,
+    Drill {
+        name: "tailscale",
+        expected: "a wrong auth key installs no service; a node that boots without the coordination server rejoins",
+        run: |stage| run_scenario(stage, "tailscale"),
+        ..WIREGUARD
+    },
+    Drill {
+        name: "proxmox",
+        expected: "one apply creates and provisions the containers; they grow, and only --allow-destroy deletes one",
+        run: |stage| run_scenario(stage, "proxmox"),
+        ..WIREGUARD
+    },
+];
+
+fn run_scenario(stage: &mut Stage, name: &str) -> Result<String> {
+    // The scenario runs in the lab's network, where nothing can be downloaded.
+    let packages: &[&str] = match name {
+        "tailscale" => &["gpg", "iputils-ping"],
+        "proxmox" => &["lxc", "uidmap", "iputils-ping", "wireguard-tools", "wireguard-go"],
+        _ => &["wireguard-tools", "wireguard-go", "iputils-ping"],
+    };
+    stage.lab.run(seconds(600), &[&["packages"], packages].concat())?;
+    if name == "tailscale" {
+        stage.lab.run(seconds(1800), &["program", name])?;
+    }
+    let dir = repository_root().join("tests/lab");
+    let script = format!("PATH='{0}':$PATH bash '{0}/drills/sites/{name}.sh'", dir.display());
+    let output = stage.workdir.shell(&stage.lab, seconds(1800), &script)?.run()?.ok()?;
+    Ok(output.stdout.lines().last().unwrap_or_default().to_owned())
+}

@@ -1,0 +1,83 @@
+//! Tests of overlay networks and Proxmox containers.
+
+use hacluster::graph::{Graph, GraphNode};
+use hacluster::inventory;
+use hacluster::playbook::Phase;
+use hacluster::resource::Kind;
+
+use super::Cluster;
+
+/// Returns an inventory with two sites and one container, followed by `tables`.
+pub(super) fn inventory_with(tables: &str) -> String {
+    let nodes = r#"
+        cluster = { name = "cold" }
+        network = { subnet = "100.64.0.0/10" }
+        node = [
+            { name = "node1", address = "100.64.0.1", ssh_host = "192.168.1.11", site = "a", hypervisor = "pve", container = { id = 101 } },
+            { name = "node2", address = "100.64.0.2", ssh_host = "192.168.1.12", site = "a", tags = ["proxmox"] },
+            { name = "node3", address = "100.64.0.3", ssh_host = "2001:db8::3", site = "b" },
+        ]
+        proxmox = [{ name = "pve", address = "192.168.1.2", subnet = "192.168.1.0/24", gateway = "192.168.1.1", ostemplate = "local:vztmpl/a.tar" }]
+    "#;
+    format!("{nodes}{tables}")
+}
+
+pub(super) fn cluster_with(tables: &str) -> Cluster {
+    let parsed = inventory::parse("cluster.toml", inventory_with(tables).as_bytes());
+    Cluster::from_inventory(parsed.unwrap_or_else(|problems| panic!("{problems}")))
+}
+
+#[test]
+fn nodes_use_private_endpoints_only_within_their_site() {
+    let cluster = cluster_with("[wireguard.endpoints]\nnode1 = '203.0.113.7:4000'\nnode2 = 'none'");
+    let endpoints = |host: &str| {
+        let text = cluster.file_text(&format!("{host}/file:/etc/wireguard/wg-hacluster.conf"));
+        text.lines().filter_map(|line| line.strip_prefix("Endpoint = ")).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(endpoints("node1"), "192.168.1.12:51820 [2001:db8::3]:51820");
+    assert_eq!(endpoints("node2"), "192.168.1.11:51820 [2001:db8::3]:51820");
+    assert_eq!(endpoints("node3"), "203.0.113.7:4000");
+}
+
+#[test]
+fn the_peer_check_follows_all_nodes_but_requires_only_its_own() {
+    let cluster = cluster_with("[wireguard]");
+    let graph = Graph::build(&cluster.resources, &cluster.playbooks).unwrap();
+    let resource = |node| match graph.dag[node] {
+        GraphNode::Resource(at) => Some(&cluster.resources[at]),
+        _ => None,
+    };
+    let is_check = |node: &_| resource(*node).is_some_and(|own| own.id == "node1/command:overlay-peers");
+    let before = graph.predecessors(graph.order.iter().copied().find(is_check).unwrap());
+    let mut hosts: Vec<_> =
+        before.filter_map(|(node, edge)| Some((resource(node)?.host()?, edge.is_soft))).collect();
+    hosts.sort_unstable();
+    assert_eq!(hosts, [("node1", false), ("node2", true), ("node3", true)]);
+}
+
+#[test]
+fn a_shared_package_is_installed_in_the_earliest_phase() {
+    let cluster = cluster_with("[tailscale]\n[monitoring]\n[grafana]");
+    let jq = cluster.resources.iter().find(|resource| resource.id == "node1/package:jq").unwrap();
+    assert_eq!((jq.phase, &*jq.playbook), (Phase::Prepare, "tailscale"));
+}
+
+#[test]
+fn a_hypervisor_has_only_its_containers() {
+    let cluster = cluster_with("[wireguard]\n[firewall]");
+    let own = cluster.resources.iter().filter(|own| own.playbook == "proxmox" || own.host() == Some("pve"));
+    let ids: Vec<&str> = own.map(|resource| resource.id.as_str()).collect();
+    assert_eq!(ids, ["pve/assert:proxmox-ve", "pve/proxmox_container:101"]);
+    assert!(!cluster.file_text("node1/file:/etc/chrony/conf.d/hacluster.conf").contains("192.168.1.2"));
+}
+
+#[test]
+fn the_login_server_stays_one_shell_word() {
+    let cluster = cluster_with("[tailscale]\nlogin_server = 'https://example.org/a&b'");
+    let Kind::Command(login) = cluster.resolved_kind("node1/command:tailscale-login", |_| ()) else {
+        panic!()
+    };
+    for command in [&login.run, login.unless.as_ref().unwrap()] {
+        assert!(command.contains(" 'https://example.org/a&b'"), "{command}");
+    }
+}
