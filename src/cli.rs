@@ -7,6 +7,7 @@
 mod alerts;
 mod aliases;
 mod destroy;
+mod dr;
 mod drill;
 mod failover;
 mod help;
@@ -40,6 +41,7 @@ use clap_complete::Shell;
 pub use alerts::{AlertsArgs, AlertsCommand, SilenceArgs};
 pub use aliases::upgrade_arguments;
 pub use destroy::DestroyArgs;
+pub use dr::{DemoteArgs, DrCommand, PromoteArgs};
 pub use drill::{DrillArgs, Fault, FaultSelection};
 pub use failover::FailoverArgs;
 pub use hosts::{HostsCommand, TrustArgs};
@@ -246,6 +248,8 @@ pub enum Command {
     Restore(RestoreArgs),
     Switchover(SwitchoverArgs),
     Failover(FailoverArgs),
+    #[command(subcommand)]
+    Dr(DrCommand),
     Restart(RestartArgs),
     Reinit(ReinitArgs),
     #[command(subcommand)]

@@ -28,6 +28,7 @@ mod patroni;
 mod pihole;
 mod pgdg;
 mod readers;
+mod regions;
 mod restart_policy;
 mod rotation;
 mod schemas;

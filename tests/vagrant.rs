@@ -40,7 +40,7 @@ fn inventories() -> Vec<PathBuf> {
 fn vagrant_starts_the_machines_of_an_inventory() {
     for path in inventories() {
         let text = fs::read(&path).unwrap();
-        let inventory = inventory::parse("cluster.toml", &text).unwrap();
+        let inventory = inventory::parse(&path.to_string_lossy(), &text).unwrap();
         let hosts: BTreeSet<String> = inventory
             .hosts()
             .iter()

@@ -12,6 +12,7 @@ mod bundle;
 mod completions;
 mod consent;
 mod destroy;
+mod dr;
 mod drift;
 mod drill;
 mod environment;
@@ -137,6 +138,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Restore(args) => restore::run(ui, globals, args),
         Command::Switchover(args) => leader::switchover_command(ui, globals, args),
         Command::Failover(args) => failover::run(ui, globals, args),
+        Command::Dr(command) => dr::run(ui, globals, command),
         Command::Restart(args) => leader::run(ui, globals, leader::LeaderAction::Restart(&args.name)),
         Command::Reinit(args) => leader::reinit_command(ui, globals, args),
         Command::Maintenance(mode) => leader::run(ui, globals, leader::LeaderAction::Maintenance(*mode)),

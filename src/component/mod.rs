@@ -15,6 +15,7 @@ pub(crate) mod app;
 pub mod cloudflare;
 pub(crate) mod consul;
 pub(crate) mod docker;
+pub(crate) mod dr;
 pub(crate) mod edge;
 pub mod etcd;
 pub(crate) mod haproxy;

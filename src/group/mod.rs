@@ -74,6 +74,11 @@ pub trait Group: Sync {
     /// those resources return the same name from `shared_in`.
     fn shared_store(&self) -> Option<&'static str>;
 
+    /// Returns whether the group is a read-only copy of another cluster, which manages the shared store.
+    fn is_read_only(&self, _view: &View) -> bool {
+        false
+    }
+
     /// Returns whether any member has data. From then on, members are changed one at a time.
     fn is_formed(&self, view: &View) -> bool;
 

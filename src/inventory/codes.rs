@@ -311,6 +311,14 @@ const CODES: &[(&str, &str)] = &[
         "An extension has a wrong name, is declared in a database that cannot have it, or has an invalid entry in `postgres.extension_packages`.",
     ),
     ("HAC-E183", "`shared_buffers` or `postgres.memory` does not fit into the memory of a node."),
+    (
+        "HAC-E290",
+        "`dr.regions` is incomplete or names an unreadable inventory, or this region cannot take part.",
+    ),
+    (
+        "HAC-E291",
+        "The inventories of two regions differ in a setting that must match, or share a name or address.",
+    ),
     ("HAC-E230", "A playbook's `[[metrics]]`, `[[probe]]` or `[[alert]]` table is invalid."),
     ("HAC-E231", "`[monitoring]` names an alert that does not exist, or sets an invalid threshold."),
     ("HAC-W232", "`[monitoring]` has no receiver, so nobody is notified of an alert."),

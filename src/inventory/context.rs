@@ -18,6 +18,7 @@ use crate::registry::config::PostgresInstance;
 use crate::registry::config::reserved_memory;
 use crate::registry::config::{DockerApp, Guest, NodeSizing, Overlay, Route, Server};
 use crate::registry::config::{cron_jobs, image_digests, ingress_apps};
+use crate::registry::config::{region_slot, region_variables};
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
 pub(super) fn context(tables: &Tables, hosts: &[Host]) -> Value {
@@ -89,8 +90,10 @@ fn add_applications(tables: &Tables, hosts: &[Host], computed: &mut Value) {
     computed["edge_routes"] = to_json(&routes);
 }
 
-/// Adds the lists of users, databases and other objects of each PostgreSQL instance.
+/// Adds the lists of users, databases and other objects of each PostgreSQL instance, and the other regions.
 fn add_database_objects(tables: &Tables, computed: &mut Value) {
+    computed["regions"] = region_variables(tables);
+    computed["region_slot"] = region_slot(tables).into();
     let instances = [("postgres", PostgresInstance::Cluster), ("timescaledb", PostgresInstance::Timescaledb)];
     for (name, instance) in instances {
         computed[format!("{name}_server")] = Server::of(tables, instance).variables();

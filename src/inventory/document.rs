@@ -4,14 +4,16 @@
 //! deprecated keys, typed reading and validation. Errors that only follow from an earlier error are suppressed.
 
 use std::ops::Range;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::plain_file::MAX_FILE_BYTES;
+use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::problem::{MAX_PROBLEMS, Problem, Severity};
 use crate::registry::checks;
+use crate::registry::config::{is_region_file, region_files};
 use crate::span::Source;
 
 use super::catalog::Catalog;
@@ -35,8 +37,44 @@ const MAX_ENTRIES: usize = 2000;
 /// Maximum line length in bytes, about twice the length of ten RSA public keys.
 const MAX_LINE_BYTES: usize = 16 * 1024;
 
+/// The purpose for which an inventory is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    /// The inventory of the command, which is validated together with its other regions.
+    Own,
+    /// The inventory of another region, of which only the values are needed.
+    OtherRegion,
+}
+
 /// Returns the inventory and all problems found. The inventory is `None` if the file cannot be parsed at all.
 pub(super) fn read(
+    name: &str,
+    bytes: &[u8],
+    catalog: &'static Catalog,
+    skipped: &[&str],
+) -> (Option<Inventory>, Vec<Problem>) {
+    read_for(Purpose::Own, name, bytes, catalog, skipped)
+}
+
+/// Reads the other regions that the inventory `name` lists.
+fn read_other_regions(name: &str, tables: &Tables) -> Vec<(String, Result<Tables, String>)> {
+    let own = Path::new(name);
+    let read = |file: &str| {
+        let path = own.with_file_name(file);
+        let bytes = plain_file::read_prefix(&path, MAX_FILE_BYTES).map_err(|error| error.to_string())?;
+        let (inventory, problems) =
+            read_for(Purpose::OtherRegion, &path.to_string_lossy(), &bytes, tables.catalog, &[]);
+        let error = problems.iter().find(|problem| problem.severity == Severity::Error);
+        let describe =
+            || error.map(|error| format!("{}: {}", error.location(), error.message)).unwrap_or_default();
+        inventory.filter(|_| error.is_none()).map(|inventory| inventory.tables).ok_or_else(describe)
+    };
+    let others = region_files(tables).into_iter().filter(|file| is_region_file(file) && !own.ends_with(file));
+    others.map(|file| (file.to_owned(), read(file))).collect()
+}
+
+fn read_for(
+    purpose: Purpose,
     name: &str,
     bytes: &[u8],
     catalog: &'static Catalog,
@@ -64,7 +102,7 @@ pub(super) fn read(
     }
     let mut legacy = Legacy::translate(document.get_mut(), &source, catalog, skipped);
     early.append(&mut legacy.upgrade.errors);
-    let (inventory, problems) = model(&source, &document, catalog, legacy, early, syntax);
+    let (inventory, problems) = model(purpose, &source, &document, catalog, legacy, early, syntax);
     (inventory, problems.iter().map(Problem::resolved).collect())
 }
 
@@ -200,6 +238,7 @@ fn check_line_lengths(source: &Arc<Source>) -> Option<Problem> {
 }
 
 fn model(
+    purpose: Purpose,
     source: &Arc<Source>,
     document: &Spanned<DeTable<'_>>,
     catalog: &'static Catalog,
@@ -208,7 +247,10 @@ fn model(
     syntax: syntax::SyntaxReport,
 ) -> (Option<Inventory>, Vec<Problem>) {
     let mut reader = Reader::new(source, catalog.schema());
-    let tables = Tables::read(document, catalog, &mut reader);
+    let mut tables = Tables::read(document, catalog, &mut reader);
+    if purpose == Purpose::Own {
+        tables.other_regions = read_other_regions(&source.name, &tables);
+    }
     let read = Inventory {
         tables,
         spans: reader.spans,
@@ -218,11 +260,7 @@ fn model(
         hosts: OnceLock::new(),
     };
 
-    let secrets: Vec<usize> = problems
-        .iter()
-        .filter(|problem| problem.code == "HAC-E060")
-        .map(|problem| line(source, start(problem)))
-        .collect();
+    let secrets: Vec<usize> = literal_secret_lines(source, &problems);
     let invalid_spans: Vec<Range<usize>> = reader
         .problems
         .iter()
@@ -234,7 +272,8 @@ fn model(
         |problem: &Problem| !syntax.hides(start(problem)) && !secrets.contains(&line(source, start(problem)));
     let syntax_ok = syntax.problems.is_empty();
     let typed = reader.problems.into_iter().filter(|p| visible(p) && (syntax_ok || p.code != "HAC-E014"));
-    let checked = if syntax.structure || reader.misnamed { Vec::new() } else { checks::all(&read) };
+    let skips_rules = syntax.structure || reader.misnamed || purpose == Purpose::OtherRegion;
+    let checked = if skips_rules { Vec::new() } else { checks::all(&read) };
     // Drop validation errors about values that already have an error.
     let checked = checked.into_iter().filter(|problem| {
         visible(problem)
@@ -247,6 +286,11 @@ fn model(
     problems.extend(found.map(|problem| suggest_host_name(problem, &read)));
     problems.extend(syntax.problems);
     (Some(read), problems)
+}
+
+fn literal_secret_lines(source: &Source, problems: &[Problem]) -> Vec<usize> {
+    let secrets = problems.iter().filter(|problem| problem.code == "HAC-E060");
+    secrets.map(|problem| line(source, start(problem))).collect()
 }
 
 fn start(problem: &Problem) -> usize {

@@ -18,7 +18,7 @@ pub(super) type DomainNames = BTreeMap<&'static str, String>;
 /// One failure domain and its nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct FailureDomain {
-    /// One of [`DOMAIN_KINDS`].
+    /// One of [`DOMAIN_KINDS`], or `region` for all nodes of the inventory.
     pub kind: &'static str,
     pub name: String,
     /// The names of the nodes, in inventory order.

@@ -11,7 +11,7 @@ use super::host::Host;
 use super::port_map::{AllowedClients, Number, PortRule, member_port};
 use super::tables::Tables;
 use super::value::address::Cidr;
-use crate::registry::config::DockerApp;
+use crate::registry::config::{DockerApp, region_sources};
 
 /// A port on which a service of a node listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -81,6 +81,7 @@ pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, V
             Some(restriction) => restricted_sources(tables, hosts, row, restriction),
             None => row.from.iter().flat_map(|who| networks(tables, hosts, *who)).collect(),
         };
+        all.extend(region_sources(tables, row.name));
         all.sort();
         all.dedup();
         all

@@ -27,7 +27,10 @@ pub struct Tables {
     #[serde(flatten)]
     declared: BTreeMap<&'static str, Json>,
     #[serde(skip)]
-    pub(super) catalog: &'static Catalog,
+    pub(crate) catalog: &'static Catalog,
+    /// The file name of each other region, with its tables or the reason why they cannot be read.
+    #[serde(skip)]
+    pub(crate) other_regions: Vec<(String, Result<Self, String>)>,
 }
 
 /// One table of a component that a playbook declares.
@@ -87,7 +90,7 @@ impl Tables {
             .map(|component| (component.name, component.read(table.get(component.name), &known, reader)));
         let declared = declared.collect();
         admit_containers(&mut built_in, &declared, &reader.spans);
-        Self { built_in, declared, catalog }
+        Self { built_in, declared, catalog, other_regions: Vec::new() }
     }
 
     /// Returns the networks that local clients connect from: the LANs, the pods and the containers.

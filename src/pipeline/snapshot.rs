@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Instant;
 
 use super::outdated_checkout;
+use crate::component::dr::operations::guards;
 use crate::connection::connect;
 use crate::error::{Exit, Failure};
 use crate::exec::{EventSink, HostResults, now, probe_all};
@@ -94,6 +95,7 @@ pub(crate) async fn take_snapshot(
     let mut observed = connect::observe(workspace, reached, &needs, sink).await?;
     drop(needs);
     connect::check_single_cluster(&observed)?;
+    Box::pin(guards::check_plan(workspace, &observed)).await?;
     Problems::check(workspace.systems(&observed).errors())?;
     Problems::check(requirements::unmet_requirements(workspace, &observed))?;
     add_and_probe_orphans(workspace, &mut observed, reached, options.allowed.destroy, sink).await?;

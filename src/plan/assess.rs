@@ -102,6 +102,13 @@ impl Planner<'_> {
         let manage = assessment.kind.manage();
         let have = manage.actual_state(facts, &observed.view);
         let change = manage.diff(facts, &observed.view);
+        // The leader of a read-only group never becomes writable. Its objects arrive through replication.
+        if matches!(have, ActualState::Deferred(_))
+            && resource.once == Some(Once::Leader)
+            && resource.group.is_some_and(|group| group.is_read_only(&observed.view))
+        {
+            return Ok(assessment);
+        }
         if matches!(change, Change::Create(_) | Change::Update(_)) {
             lint_content(resource, &assessment.kind, facts, self.renderer, self.secrets)?;
         }

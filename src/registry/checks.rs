@@ -3,6 +3,7 @@
 use crate::component::app::checks as app;
 use crate::component::consul::checks as consul;
 use crate::component::docker::checks as docker;
+use crate::component::dr::checks as dr;
 use crate::component::edge::checks as edge;
 use crate::component::etcd::checks as etcd;
 use crate::component::haproxy::checks as haproxy;
@@ -102,6 +103,9 @@ const RULES: &[Rule] = &[
     firewall::ineffective_restrictions,
     tls::competing_parameters,
     docker::overlapping_subnet,
+    dr::region_list,
+    dr::own_settings,
+    dr::mismatches,
     app::missing_runtime,
     app::keys_of_other_runtime,
     app::placement,

@@ -2,6 +2,9 @@
 //! package sources.
 
 pub(crate) use crate::component::app::config::{DockerApp, cron_jobs, ingress_apps};
+pub(crate) use crate::component::dr::config::{
+    is_region_file, region_files, region_slot, region_sources, region_variables,
+};
 pub(crate) use crate::component::edge::config::Route;
 pub(crate) use crate::component::ingress::config::Certificate;
 pub(crate) use crate::component::k3s::config::pinned_images::image_digests;

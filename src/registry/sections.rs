@@ -1,8 +1,8 @@
 //! Lists the components that contribute to `status` and to `explain faults`.
 
 use crate::component::{
-    alertmanager, app, docker, edge, etcd, ingress, k3s, keepalived, overlay, patroni, pgbackrest, postgres,
-    redis, sentinel,
+    alertmanager, app, docker, dr, edge, etcd, ingress, k3s, keepalived, overlay, patroni, pgbackrest,
+    postgres, redis, sentinel,
 };
 use crate::component::{consul, nomad};
 use crate::facts::Needs;
@@ -12,10 +12,11 @@ use crate::report::faults::{FaultsReport, LossOutcome, QuorumLosses, ServicePlac
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 15] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 16] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
+    dr::status::section,
     k3s::status::section,
     keepalived::status::section,
     overlay::status::section,
@@ -42,6 +43,7 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     patroni::promotion_hook::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);
     postgres::status::add_needs(inventory, host, needs);
+    dr::status::add_needs(inventory, host, needs);
     redis::status::add_needs(inventory, host, needs);
     sentinel::status::add_needs(inventory, host, needs);
 }
@@ -59,7 +61,9 @@ pub(crate) fn fault_tolerance(inventory: &Inventory, services: Vec<ServicePlacem
         services,
         domains: Vec::new(),
     };
-    let domains = report.domain_losses(inventory.failure_domains(), |lost| outcomes_without(inventory, lost));
+    let mut domains =
+        report.domain_losses(inventory.failure_domains(), |lost| outcomes_without(inventory, lost));
+    domains.extend(dr::losses::region_loss(inventory));
     FaultsReport { domains, ..report }
 }
 
@@ -70,6 +74,7 @@ pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {
         .chain(redis::losses::single_loss(inventory))
         .chain(consul::losses::single_loss(inventory))
         .chain(docker::losses::single_loss(inventory))
+        .chain(dr::losses::single_loss(inventory))
         .collect()
 }
 

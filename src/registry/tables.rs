@@ -127,6 +127,7 @@ pub(crate) fn distinctive_setting(name: &str) -> Option<&'static str> {
         "consul" => Some("snapshot_schedule"),
         "nomad" => Some("drain_deadline"),
         "docker" => Some("registry_ca"),
+        "dr" => Some("regions"),
         "edge" => Some("acme_server"),
         "job" => Some("app"),
         "kamal" => Some("authorized_keys"),

@@ -131,7 +131,7 @@ impl Workspace {
             secrets_unavailable: unavailable,
             external_secrets: external,
             templates,
-            ..Self::without_resources(globals, inventory, renderer, store)?
+            ..Self::without_resources(globals.file.clone(), inventory, renderer, store)?
         };
         problems.extend(workspace.missing_templates());
         Ok((workspace, problems))
@@ -142,18 +142,30 @@ impl Workspace {
     pub(crate) fn from_draft(globals: &Globals, sketch: &InventoryDraft) -> Result<Self, Failure> {
         let inventory = sketch.connection_inventory()?;
         let store = secrets_access::secrets_store(globals, &inventory);
-        Self::without_resources(globals, inventory, Renderer::new(None, None), store)
+        Self::without_resources(globals.file.clone(), inventory, Renderer::new(None, None), store)
+    }
+
+    /// Returns a workspace with only the connection settings for each of the other regions.
+    pub(crate) fn other_regions(&self) -> Result<Vec<Self>, Failure> {
+        let load = |(name, _): &(String, _)| {
+            let file = self.file.with_file_name(name);
+            let inventory = inventory::load(&file, self.inventory.catalog)?;
+            let workspace =
+                Self::without_resources(file, inventory, Renderer::new(None, None), self.store.clone())?;
+            Ok(Self { can_write_files: self.can_write_files, secrets: self.secrets.clone(), ..workspace })
+        };
+        self.inventory.other_regions.iter().map(load).collect()
     }
 
     fn without_resources(
-        globals: &Globals,
+        file: PathBuf,
         inventory: Inventory,
         renderer: Renderer,
         store: SecretsStore,
     ) -> Result<Self, Failure> {
         Ok(Self {
             hosts: inventory.hosts(),
-            file: globals.file.clone(),
+            file,
             graph: Graph::build(&[], &[])?,
             playbooks: Vec::new(),
             playbook_files: SourceFiles::new(),

@@ -7,6 +7,7 @@ use super::external_secrets;
 use crate::cli::Globals;
 use crate::error::Failure;
 use crate::inventory::Inventory;
+use crate::registry::config::region_files;
 use crate::report::debug_log;
 use crate::secrets::{DecryptionPaths, ExternalValues, Secrets, SecretsStore};
 
@@ -31,7 +32,9 @@ pub(crate) fn secrets_store(globals: &Globals, inventory: &Inventory) -> Secrets
         path: std::env::var_os("PATH"),
     };
     let recipients = inventory.secrets.recipients.iter().map(ToString::to_string).collect();
-    SecretsStore::for_inventory(&globals.file, recipients, keys)
+    // Regions share the secrets of the first, because passwords replicate with the data.
+    let first_region = region_files(inventory).first().map(|file| globals.file.with_file_name(file));
+    SecretsStore::for_inventory(first_region.as_ref().unwrap_or(&globals.file), recipients, keys)
 }
 
 /// Returns the playbooks' template context: the inventory, and whether a rotation of secrets is in

@@ -67,6 +67,11 @@ fn rules_with(settings: &str) -> String {
     cluster.file_text("node1/file:/etc/hacluster-monitoring/rules.yml")
 }
 
+fn region_rules() -> String {
+    let inventory = super::regions::standby_with("[firewall]", "[monitoring]\nhosts = [\"us1\"]").unwrap();
+    Cluster::from_inventory(inventory).file_text("us1/file:/etc/hacluster-monitoring/rules.yml")
+}
+
 /// Returns a rules file with the recording rules and the alerts in `names`.
 fn only(rules: &str, names: &[&str]) -> String {
     let is_kept = |rule: &&str| {
@@ -127,6 +132,7 @@ fn every_alert_fires_and_stays_silent() {
         rules_with("'postgres.synchronous' = true\n'truenas.failover_priority' = 0"),
         super::sites::cluster_with("[tailscale]\n[monitoring]")
             .file_text("node1/file:/etc/hacluster-monitoring/rules.yml"),
+        region_rules(),
     ];
     let (cases, alerts) = (cases().alert, built_in_alerts());
     let names: BTreeSet<&String> = alerts.iter().map(|(_, alert)| alert.name.get_ref()).collect();
@@ -147,6 +153,14 @@ fn every_alert_fires_and_stays_silent() {
         }
     }
     assert!(failures.is_empty(), "{failures}");
+}
+
+#[test]
+fn a_healthy_standby_region_fires_no_alert_about_its_primary() {
+    let rules = only(&region_rules(), &["PostgresNoPrimary", "PostgresNoSynchronousStandby"]);
+    let series =
+        ["patroni_standby_leader 1", "patroni_primary 0", "patroni_sync_standby 0"].map(String::from);
+    assert_eq!(mismatch(&rules, &series, 600, &[]), None);
 }
 
 #[test]

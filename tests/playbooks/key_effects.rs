@@ -36,6 +36,7 @@ ingress = { enabled = true }
 cloudflare = { enabled = true }
 app = { enabled = true, image = "example.org/app:1" }
 backup = { enabled = true, host = "nas" }
+backup_copy = { enabled = true }
 redis = { hosts = ["node1", "node2", "node3"], persistence = "1s" }
 sentinel = { enabled = true }
 dumps = { enabled = true, recipients = ["age1x"] }
@@ -111,6 +112,10 @@ const EXEMPT_KEYS: &[(&str, &str)] = &[
     ("truenas.site", "the failure domains in warnings, `explain faults` and `plan`"),
     ("truenas.power_feed", "the failure domains in warnings, `explain faults` and `plan`"),
     ("truenas.hypervisor", "the failure domains in warnings, `explain faults` and `plan`"),
+    ("dr.hosts", "needs a second inventory, which `regions.rs` provides"),
+    ("dr.regions", "needs a second inventory, which `regions.rs` provides"),
+    ("dr.initial_role", "needs a second inventory, which `regions.rs` provides"),
+    ("dr.delay", "needs a second inventory, which `regions.rs` provides"),
     (".limits", "how many hosts `apply` does at once"),
     ("backup.user", "the account of a repository that is reached by SFTP"),
 ];
@@ -224,6 +229,8 @@ const SECRET_NAMES: &[&str] = &[
     "route53-access_key",
     "route53-secret_key",
     "pgcat-admin_password",
+    "backup_copy-access_key",
+    "backup_copy-secret_key",
     "traces-password",
     "logs-password",
     "consul-gossip_key",

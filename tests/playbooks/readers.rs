@@ -24,8 +24,12 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "timescaledb/pg_hba.conf.j2" | "pgbouncer/pg_hba.conf.j2" => by_line(hba_fields),
         "pgbouncer/userlist.txt.j2" => by_line(pgbouncer_fields),
         "pgbouncer/client-keys.j2" => by_line(|line| line.splitn(2, ' ').map(str::to_owned).collect()),
-        "backup/pgbackrest.conf.j2" | "backup/offsite.conf.j2" => by_line(ini),
-        "backup/rclone.conf.j2" => by_line(|line| ini(&line.replace("%(type)s", "s3"))),
+        "backup/pgbackrest.conf.j2" | "backup/offsite.conf.j2" | "backup_copy/pgbackrest.conf.j2" => {
+            by_line(ini)
+        }
+        "backup/rclone.conf.j2" | "backup_copy/rclone.conf.j2" => {
+            by_line(|line| ini(&line.replace("%(type)s", "s3")))
+        }
         _ if extension == "password" => vec![text.trim().to_owned()],
         "monitoring/redis.env.j2" => by_line(shell_words),
         "grafana/datasources.yaml.j2" => yaml(text).iter().map(|value| grafana_provisioning(value)).collect(),

@@ -1,6 +1,7 @@
 //! The `apply` command: shows the plan, asks for confirmation, executes it and reports the result.
 
 pub(crate) mod guests;
+mod shared_secrets;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -69,7 +70,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         missing.trust(ui, &workspace)?;
     }
     let exit = block_on(plan_and_apply(ui, &mut workspace, args, options, saved.as_ref(), confirm))??;
-    if is_full_apply && exit == Exit::Clean {
+    if is_full_apply
+        && exit == Exit::Clean
+        && !shared_secrets::waits_for_other_region(ui, globals, &workspace)
+    {
         workspace.advance_secrets_rotation(ui)?;
     }
     Ok(exit)

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 
 use super::{block_on, consent, html_file, status};
 use crate::cli::{DrillArgs, Fault, FaultSelection, Globals};
+use crate::component::dr::operations::guards;
 use crate::component::patroni::operations::drill;
 use crate::component::postgres::operations::dsn;
 use crate::connection::connect;
@@ -39,6 +40,7 @@ const RECOVERY_TIMEOUT_SECONDS: f64 = 1200.0;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DrillArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::IfReadable)?;
+    block_on(guards::require_primary_region(&workspace, "drill"))??;
     let faults = match args.fault {
         FaultSelection::One(fault) => vec![fault],
         FaultSelection::All => faults::applicable_faults(&workspace),

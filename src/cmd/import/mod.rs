@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::{block_on, consent, status};
 use crate::cli::{Globals, ImportCommand, ImportSourceArgs};
+use crate::component::dr::operations::guards;
 use crate::component::postgres::operations::import::responses::{ImportAssessment, ImportStatus};
 use crate::component::postgres::operations::import::session::ImportSession;
 use crate::component::postgres::operations::import::source_url::check_source_url;
@@ -31,6 +32,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &ImportCommand) -> Result
     }
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
     block_on(async {
+        guards::require_primary_region(&workspace, "import").await?;
         let session = ImportSession::open(ui, &workspace, &status::group_needs(&workspace)).await?;
         match command {
             ImportCommand::Dump(args) => copy(session, args, Method::Dump).await,

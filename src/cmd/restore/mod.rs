@@ -20,6 +20,7 @@ mod replace;
 use super::backup::require_backup_hosts;
 use super::block_on;
 use crate::cli::{Globals, RestoreArgs};
+use crate::component::dr::operations::guards;
 use crate::component::pgbackrest::Instance;
 use crate::component::pgbackrest::operations::resolve::Request;
 use crate::component::pgbackrest::operations::session::Session;
@@ -35,6 +36,9 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit
     let request =
         args.to.as_ref().map(|target| Request::new(&workspace, target, args.timeline)).transpose()?;
     block_on(async {
+        if !args.as_clone && !args.discard && args.component.is_none() {
+            guards::require_primary_region(&workspace, "restore").await?;
+        }
         let mut session = Session::open(ui, &workspace, instance).await?;
         let outcome = match &request {
             Some(request) if args.as_clone => temporary_instance::restore(&mut session, request, args).await,

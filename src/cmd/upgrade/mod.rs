@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::{apply, block_on, consent, status};
 use crate::cli::{ApplyArgs, Globals, UpgradeArgs};
+use crate::component::dr::operations::guards;
 use crate::component::patroni::facts::PatroniFact;
 use crate::component::patroni::operations::members::PostgresMembers;
 use crate::component::postgres::operations::upgrade::{UpgradeMode, upgrade_script};
@@ -34,6 +35,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;
     crate::workspace::overrides::check(&workspace)?;
     crate::workspace::version_pins::check_locked(&workspace)?;
+    guards::check_major_upgrade(&workspace)?;
     if !block_on(upgrade_data(ui, &workspace, args))?? {
         return Ok(Exit::Clean);
     }

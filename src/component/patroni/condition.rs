@@ -1,7 +1,7 @@
 //! Finds the Patroni cluster's problems for `status`, and the parts of its state that could not be
 //! determined.
 
-use super::facts::is_primary;
+use super::facts::is_leader;
 use super::promotion_hook;
 use super::synchronous::SynchronousSettings;
 use crate::facts::{Health, ObservedHealth};
@@ -54,7 +54,7 @@ pub(super) fn is_down(cluster: &StatusContext<'_>) -> bool {
     }
     let mut hosts = cluster.hosts_with_role("patroni").map(|host| host.name.as_str());
     let runs_primary =
-        |host| patroni.status_of(host).is_some_and(|own| is_primary(own) && own["state"] == "running");
+        |host| patroni.status_of(host).is_some_and(|own| is_leader(own) && own["state"] == "running");
     if hosts.clone().any(runs_primary) {
         return SynchronousSettings::from_view(patroni)
             .is_some_and(|settings| settings.blocks_commits(patroni));

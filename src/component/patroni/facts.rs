@@ -3,8 +3,8 @@
 mod pending;
 mod view;
 
-pub(crate) use view::is_primary;
 pub use view::{PatroniRow, PatroniView};
+pub(crate) use view::{is_leader, is_primary};
 
 use serde_json::Value;
 

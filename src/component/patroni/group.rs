@@ -82,6 +82,10 @@ impl Group for PatroniGroup {
         Some("PostgreSQL")
     }
 
+    fn is_read_only(&self, view: &View) -> bool {
+        view.services.patroni.config.as_ref().is_some_and(|config| config["standby_cluster"].is_object())
+    }
+
     fn is_formed(&self, view: &View) -> bool {
         view.services.patroni.is_formed
     }

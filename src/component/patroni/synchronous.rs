@@ -17,7 +17,8 @@ impl SynchronousSettings {
     /// Reads the synchronous replication settings from Patroni's configuration. Returns `None` if
     /// replication is asynchronous or the configuration is unknown.
     pub(super) fn from_view(patroni: &PatroniView) -> Option<Self> {
-        let config = patroni.config.as_ref()?;
+        // Patroni ignores these settings in a standby cluster.
+        let config = patroni.config.as_ref().filter(|config| !config["standby_cluster"].is_object())?;
         let mode = &config["synchronous_mode"];
         let is_quorum = mode.as_str().is_some_and(|mode| mode.eq_ignore_ascii_case("quorum"));
         (is_quorum || is_true(mode)).then(|| Self {

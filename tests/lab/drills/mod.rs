@@ -84,6 +84,7 @@ mod readonly;
 mod rebuilt;
 mod recovery;
 mod redis_standby;
+mod regions;
 mod rejoin;
 mod releases;
 mod reset;
@@ -100,6 +101,7 @@ mod clock_skew;
 mod sites;
 mod slots;
 mod speed;
+mod backup_copies;
 mod backup_faults;
 mod interrupted;
 mod storm;
@@ -201,6 +203,8 @@ const SECOND_LANE: &[&[Drill]] = &[
     truenas::DRILLS,
     sites::DRILLS,
     redis_standby::DRILLS,
+    regions::DRILLS,
+    backup_copies::DRILLS,
     vendor_repository::DRILLS,
     geodns::DRILLS,
     three_sites::DRILLS,

@@ -60,8 +60,11 @@ impl PatroniView {
 
     /// Returns the name of the leader, if it is running.
     pub fn leader(&self) -> Option<&str> {
-        let is_running_leader =
-            |m: &&PatroniRow| matches!(m.role.as_str(), "leader" | "master") && m.state == "running";
+        let is_running_leader = |m: &&PatroniRow| match m.role.as_str() {
+            "leader" | "master" => m.state == "running",
+            "standby_leader" => matches!(m.state.as_str(), "running" | "streaming" | "in archive recovery"),
+            _ => false,
+        };
         self.members.iter().find(is_running_leader).map(|m| m.name.as_str())
     }
 
@@ -78,7 +81,7 @@ impl PatroniView {
         self.statuses.get(host).and_then(|status| status["tags"]["failover_priority"].as_u64()).unwrap_or(1)
     }
 
-    /// Returns whether the member on `host` is running with a known timeline, either as the primary
+    /// Returns whether the member on `host` is running with a known timeline, either as the leader
     /// or as a streaming replica.
     pub fn is_healthy(&self, host: &str) -> bool {
         self.statuses.get(host).is_some_and(|status| self.is_healthy_status(host, status))
@@ -89,7 +92,7 @@ impl PatroniView {
         let has_timeline = status.get("timeline").is_some_and(Value::is_number);
         string_field(status, "state") == "running"
             && has_timeline
-            && (is_primary(status) || self.is_streaming(host, status))
+            && (is_leader(status) || self.is_streaming(host, status))
     }
 
     /// Returns whether the member is streaming. Before 3.0.4, Patroni reports neither the
@@ -100,7 +103,7 @@ impl PatroniView {
             return state == "streaming";
         }
         let name = status.get("patroni").and_then(|patroni| patroni.get("name")?.as_str()).unwrap_or(host);
-        let is_sender = |leader: &&Value| is_primary(leader);
+        let is_sender = |leader: &&Value| is_leader(leader);
         let rows =
             self.statuses.values().find(is_sender).and_then(|leader| leader.get("replication")?.as_array());
         let mut rows = rows.into_iter().flatten();
@@ -201,6 +204,11 @@ fn string_field<'a>(json: &'a Value, key: &str) -> &'a str {
 /// 4.0.
 pub(crate) fn is_primary(status: &Value) -> bool {
     matches!(string_field(status, "role"), "primary" | "master")
+}
+
+/// Returns whether a member's status is that of the primary, or of the leader of a standby cluster.
+pub(crate) fn is_leader(status: &Value) -> bool {
+    is_primary(status) || string_field(status, "role") == "standby_leader"
 }
 
 fn parse_row(json: &Value) -> PatroniRow {

@@ -9,10 +9,11 @@ pub(super) const PATRONI_DEFAULTS: [(&str, &str); 5] = [
     ("track_commit_timestamp", "off"),
 ];
 /// The settings whose values Patroni computes, and which vary by member and over time.
-pub(super) const PATRONI_MANAGED: [&str; 11] = [
+pub(super) const PATRONI_MANAGED: [&str; 12] = [
     "hot_standby_feedback",
     "primary_conninfo",
     "primary_slot_name",
+    "recovery_min_apply_delay",
     "recovery_target",
     "recovery_target_action",
     "recovery_target_lsn",

@@ -67,6 +67,8 @@ wait_until_primary() {
     while [ "$(date +%s)" -lt "$deadline" ]; do
         curl -qsf --noproxy '*' -m 3 -o /dev/null --cacert /etc/patroni/tls/ca.crt "https://127.0.0.1:$rest_port/primary" &&
             [ "$(query 'select pg_is_in_recovery()' 2>/dev/null)" = f ] && return 0
+        # In a standby region, the new leader stays in recovery.
+        curl -qsf --noproxy '*' -m 3 -o /dev/null --cacert /etc/patroni/tls/ca.crt "https://127.0.0.1:$rest_port/standby-leader" && return 0
         sleep 0.5
     done
     echo "PostgreSQL was not promoted within $1 s:" >&2

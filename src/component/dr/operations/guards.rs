@@ -1,0 +1,101 @@
+//! Checks that keep `apply` and other commands from harming a region.
+
+use super::decision::check_bootstrap;
+use super::region::{Region, open_all, states};
+use crate::component::dr::config::{is_initial_primary, other_regions, region_slot};
+use crate::component::dr::facts::{Role, is_standby_region};
+use crate::error::{Failure, Reason};
+use crate::plan::ObservedState;
+use crate::workspace::Workspace;
+
+/// Fails if applying the inventory would cut a standby region off or create a second database.
+///
+/// The other regions are contacted only until this region is set up, so that their loss does not block it.
+pub(crate) async fn check_plan(workspace: &Workspace, observed: &ObservedState) -> Result<(), Failure> {
+    let (inventory, config) = (&workspace.inventory, observed.view.services.patroni.config.as_ref());
+    if workspace.is_destroying {
+        return Ok(());
+    }
+    if !inventory.has_built_in("dr") && config.is_some_and(is_standby_region) {
+        let message = format!(
+            "{} is a standby region, but its inventory has no [dr]; nothing was changed",
+            workspace.name()
+        );
+        return Err(Failure::new(Reason::Unsafe, message)
+            .hint("use the current inventory, or promote the region before you remove [dr]"));
+    }
+    check_templates(workspace)?;
+    let has_slot = |slot: String| config.is_some_and(|config| config["slots"].get(slot).is_some());
+    if other_regions(inventory).all(|(_, region)| has_slot(region_slot(region))) {
+        return Ok(());
+    }
+    check_first_apply(workspace).await
+}
+
+/// Fails if the user's copy of a template predates `[dr]`, because it would make a standby region writable.
+fn check_templates(workspace: &Workspace) -> Result<(), Failure> {
+    let required = [
+        ("patroni/config.yml.j2", "is_bootstrap"),
+        ("patroni/dcs.json.j2", "standby_cluster"),
+        ("patroni/may-lead.j2", "may-promote"),
+    ];
+    for (name, word) in required.into_iter().filter(|_| workspace.inventory.has_built_in("dr")) {
+        if !workspace.renderer.text(name).is_some_and(|text| text.contains(word)) {
+            return Err(Failure::new(
+                Reason::Unsafe,
+                format!("your copy of the template {name} does not support [dr]"),
+            )
+            .hint(format!(
+                "merge the lines around `{word}` from the built-in template, or delete the copy"
+            )));
+        }
+    }
+    Ok(())
+}
+
+async fn check_first_apply(workspace: &Workspace) -> Result<(), Failure> {
+    let inventory = &workspace.inventory;
+    let workspaces = workspace.other_regions()?;
+    let (own, others) = open_all(workspace, &workspaces, None).await?;
+    let has_data = |other: &&Region<'_>| !other.state.members.is_empty();
+    if let Some(other) = others.iter().find(has_data).filter(|_| workspace.secrets.is_none()) {
+        let message = format!(
+            "{} is missing, but region {} is already set up",
+            workspace.secrets_path().display(),
+            other.name()
+        );
+        return Err(Failure::new(Reason::Secrets, message).hint("list the existing region first in `dr.regions`, and put its secrets file next to the inventories"));
+    }
+    check_bootstrap(
+        (own.name(), &own.state),
+        is_initial_primary(inventory),
+        &states(&others),
+        &region_slot(inventory),
+    )
+    .map_err(|failure| others.iter().flat_map(Region::connection_errors).fold(failure, Failure::hint))
+}
+
+/// Fails if `command`, which needs or creates a writable database, must not run in this region.
+pub(crate) async fn require_primary_region(workspace: &Workspace, command: &str) -> Result<(), Failure> {
+    if !workspace.inventory.has_built_in("dr") {
+        return Ok(());
+    }
+    let workspaces = workspace.other_regions()?;
+    let (own, others) = open_all(workspace, &workspaces, None).await?;
+    if is_standby_region(&own.state.config) || others.iter().any(|other| other.state.role == Role::Primary) {
+        let message = format!("cannot run `{command}`: {} is not the primary region", own.name());
+        return Err(
+            Failure::new(Reason::Unsafe, message).hint("`hacluster dr status` shows the primary region")
+        );
+    }
+    Ok(())
+}
+
+/// Fails if the cluster has other regions, which cannot stream across a major upgrade.
+pub(crate) fn check_major_upgrade(workspace: &Workspace) -> Result<(), Failure> {
+    if workspace.inventory.has_built_in("dr") {
+        return Err(Failure::new(Reason::Unsafe, "cannot upgrade a cluster that has other regions")
+            .hint("destroy the standby regions, remove [dr], upgrade, and then add the regions again"));
+    }
+    Ok(())
+}

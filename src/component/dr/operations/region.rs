@@ -1,0 +1,190 @@
+//! Connects to the nodes of one region, observes its state and changes its role.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures_util::future::try_join_all;
+
+use crate::component::dr::config::members;
+use crate::component::dr::facts::{RegionState, probe_script};
+use crate::component::patroni::facts::PatroniEndpoint;
+use crate::connection::connect;
+use crate::error::{Failure, Reason};
+use crate::exec::{HostResults, LockedHosts, now, probe_all};
+use crate::facts::Needs;
+use crate::plan::ObservedState;
+use crate::shell::quote;
+use crate::transport::Prober;
+use crate::workspace::Workspace;
+
+const PROGRAM: &str = "/usr/local/sbin/hacluster-region";
+const SCRIPT_TIMEOUT: Duration = Duration::from_mins(10);
+
+pub(crate) struct Region<'a> {
+    pub(crate) workspace: &'a Workspace,
+    pub(crate) state: RegionState,
+    /// A host whose Patroni responds.
+    patroni_host: Option<String>,
+    probers: HostResults<Prober>,
+    /// The locked hosts, without which the region cannot be changed.
+    locked: Option<LockedHosts>,
+}
+
+impl<'a> Region<'a> {
+    /// Observes a region, which may be unreachable. With `command`, locks its reachable hosts first.
+    pub(crate) async fn open(workspace: &'a Workspace, command: Option<&str>) -> Result<Self, Failure> {
+        let names: Vec<&str> =
+            workspace.hosts.iter().filter(|host| !host.is_truenas()).map(|host| host.name.as_str()).collect();
+        let reached = connect::connect_hosts(workspace, &names, &()).await?;
+        let locked = match command.filter(|_| !reached.ok.is_empty()) {
+            Some(command) => Some(LockedHosts::lock(&reached.ok, command).await?),
+            None => None,
+        };
+        let probers = connect::probers_for(&reached);
+        let mut region =
+            Self { workspace, state: RegionState::default(), patroni_host: None, probers, locked };
+        region.refresh().await;
+        Ok(region)
+    }
+
+    pub(crate) fn name(&self) -> &'a str {
+        self.workspace.name()
+    }
+
+    /// Returns a command line for this region, in backticks.
+    pub(crate) fn command(&self, arguments: &str) -> String {
+        let line = format!("hacluster --file {} {arguments}", self.workspace.file.display());
+        format!("`{line}`")
+    }
+
+    /// Returns one sentence for each host that could not be reached.
+    pub(crate) fn connection_errors(&self) -> impl Iterator<Item = String> {
+        self.probers.failed.iter().map(|(host, why)| format!("{host} {}", why.kind.singular_phrase()))
+    }
+
+    pub(crate) async fn refresh(&mut self) {
+        let inventory = &self.workspace.inventory;
+        let mut needs = Needs::default();
+        needs.queries.insert(probe_script(inventory));
+        needs.services.patroni = Some(PatroniEndpoint {
+            url: format!("https://127.0.0.1:{}", inventory.postgres.rest_port),
+            ca: "/etc/hacluster/pki/ca.crt".to_owned(),
+            data: self.data_directory().to_owned(),
+        });
+        let needs = members(inventory).into_iter().map(|host| (host.name, needs.clone())).collect();
+        let observed =
+            ObservedState::new(probe_all(&self.probers.ok, &needs, &()).await.ok, BTreeMap::new(), now());
+        let patroni = &observed.view.services.patroni;
+        self.state = RegionState::new(inventory, &observed.facts, patroni);
+        self.patroni_host = self.state.leader.clone().or_else(|| patroni.statuses.keys().next().cloned());
+    }
+
+    /// Polls the region until `is_done`. `goal` completes the error "the region did not ...".
+    pub(crate) async fn wait_until(
+        &mut self,
+        goal: &str,
+        seconds: u64,
+        is_done: impl Fn(&RegionState) -> bool,
+    ) -> Result<(), Failure> {
+        let started = Instant::now();
+        while started.elapsed().as_secs() < seconds {
+            self.refresh().await;
+            if is_done(&self.state) {
+                return Ok(());
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        let message = format!("region {} did not {goal} within {seconds} s", self.name());
+        Err(Failure::new(Reason::Host, message)
+            .hint(format!("Patroni keeps trying; see {}", self.command("logs postgres"))))
+    }
+
+    /// Fails unless the region's leader has the program that changes roles.
+    pub(crate) async fn check_applied(&self) -> Result<(), Failure> {
+        let Some(host) = &self.patroni_host else { return Ok(()) };
+        let script =
+            format!("test -x {PROGRAM} || {{ echo '[dr] has not been applied to this node' >&2; exit 1; }}");
+        self.run(host, &script)
+            .await
+            .map(drop)
+            .map_err(|failure| failure.hint(format!("run {}", self.command("apply"))))
+    }
+
+    /// Runs an action of `templates/dr/region.py`, on the leader if there is one, and returns its output.
+    pub(crate) async fn act(&self, action: &str) -> Result<String, Failure> {
+        let host = self.patroni_host.as_ref().ok_or_else(|| {
+            Failure::new(Reason::Host, format!("no Patroni member of region {} responds", self.name()))
+        })?;
+        self.run(host, &format!("cd / && runuser -u postgres -- {PROGRAM} {action}")).await
+    }
+
+    /// Starts a full backup if the region has backups, because its repository lacks the WAL of other regions.
+    pub(crate) async fn start_backup(&self) -> Result<(), Failure> {
+        let script =
+            "! test -x /etc/pgbackrest/backup || systemctl start --no-block pgbackrest-backup@full.service";
+        try_join_all(self.probers.ok.keys().map(|host| self.run(host, script))).await.map(drop)
+    }
+
+    /// Fails unless every member can rename its data directory, and has room for a second copy.
+    pub(crate) async fn check_reinit(&self) -> Result<(), Failure> {
+        self.reinit_step("check").await
+    }
+
+    /// Renames the data directories of a fenced region, and makes Patroni copy the primary region. Returns
+    /// the new name.
+    pub(crate) async fn reinit(&self) -> Result<String, Failure> {
+        let kept = format!("{}.replaced-{}", self.data_directory(), now());
+        let mut hosts = self.workspace.hosts.iter();
+        let etcd =
+            hosts.find(|host| !host.etcd_members.is_empty() && self.probers.ok.contains_key(&host.name));
+        let etcd = etcd.ok_or_else(|| Failure::new(Reason::Host, "no etcd member is reachable"))?;
+        self.reinit_step("stop").await?;
+        let emptied = async {
+            self.reinit_step(&format!("rename {}", quote(&kept))).await?;
+            self.run(&etcd.name, &self.reinit_script(&format!("forget {}", quote(self.name())))).await
+        };
+        let emptied = emptied.await;
+        self.reinit_step("start").await?;
+        emptied.map(|_| kept)
+    }
+
+    async fn reinit_step(&self, step: &str) -> Result<(), Failure> {
+        let (members, script) = (members(&self.workspace.inventory), self.reinit_script(step));
+        try_join_all(members.iter().map(|host| self.run(&host.name, &script))).await.map(drop)
+    }
+
+    fn reinit_script(&self, step: &str) -> String {
+        format!("set -- {} {step}\n{}", quote(self.data_directory()), include_str!("reinit.sh"))
+    }
+
+    fn data_directory(&self) -> &str {
+        self.workspace.inventory.postgres.data.as_deref().unwrap_or_default()
+    }
+
+    async fn run(&self, host: &str, script: &str) -> Result<String, Failure> {
+        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {}", why.trim()));
+        let locked = self.locked.as_ref().ok_or_else(|| failed("the region is unreachable".to_owned()))?;
+        let output = locked.run(host, script, SCRIPT_TIMEOUT).await.map_err(failed)?;
+        if output.success() {
+            Ok(output.stdout_text().trim().to_owned())
+        } else {
+            Err(failed(output.redacted_error_text()))
+        }
+    }
+}
+
+/// Opens all regions at once, so that unreachable regions share one connection timeout.
+pub(crate) async fn open_all<'a>(
+    own: &'a Workspace,
+    others: &'a [Workspace],
+    command: Option<&str>,
+) -> Result<(Region<'a>, Vec<Region<'a>>), Failure> {
+    let all = std::iter::once(own).chain(others);
+    let mut regions = try_join_all(all.map(|workspace| Region::open(workspace, command))).await?;
+    Ok((regions.remove(0), regions))
+}
+
+/// Returns the name and state of each region.
+pub(crate) fn states<'r>(regions: &'r [Region<'_>]) -> Vec<(&'r str, &'r RegionState)> {
+    regions.iter().map(|region| (region.name(), &region.state)).collect()
+}

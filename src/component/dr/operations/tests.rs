@@ -1,0 +1,127 @@
+//! Tests of the decisions about regions.
+
+use serde_json::{Value, json};
+
+use super::decision::{Promotion, check_bootstrap, check_demotion, plan_promotion, rejoin_loss};
+use crate::cli::{DemoteArgs, PromoteArgs};
+use crate::component::dr::facts::{MemberState, RegionState, Role};
+use crate::error::Reason;
+
+/// Returns a region with one member, whose timelines end at the positions `ends`.
+fn region(role: Role, ends: &[u64]) -> RegionState {
+    let mut history: Vec<(u64, u64)> = (1..).zip(ends.iter().copied()).collect();
+    let (timeline, lsn) = history.pop().unwrap();
+    let member = MemberState { timeline, lsn, history, ..MemberState::default() };
+    let members = [("node".to_owned(), member)].into();
+    RegionState {
+        role,
+        leader: Some("node".to_owned()),
+        members,
+        config: json!({}),
+        ..RegionState::default()
+    }
+}
+
+fn streaming(ends: &[u64]) -> RegionState {
+    let mut state = region(Role::Standby, ends);
+    state.members.get_mut("node").unwrap().is_streaming = true;
+    state
+}
+
+fn configured(state: RegionState, config: Value) -> RegionState {
+    RegionState { config, ..state }
+}
+
+fn promoted(role: Role, ends: &[u64]) -> RegionState {
+    configured(region(role, ends), json!({ "promotion": { "epoch": 7, "timeline": 1 } }))
+}
+
+fn promote(us: &RegionState, eu: &RegionState, args: &PromoteArgs) -> Result<Promotion, Reason> {
+    plan_promotion(("us", us), &[("eu", eu)], args).map_err(|failure| failure.reason)
+}
+
+#[test]
+fn a_switch_needs_a_current_standby() {
+    let (eu, args) = (region(Role::Primary, &[1 << 30]), PromoteArgs::default());
+    assert_eq!(promote(&streaming(&[1 << 30]), &eu, &args), Ok(Promotion::Switch(0)));
+    assert_eq!(promote(&eu, &eu, &args), Err(Reason::SplitBrain));
+    for us in [
+        streaming(&[100]),
+        region(Role::Standby, &[1 << 30]),
+        configured(streaming(&[1 << 30]), json!({ "pause": true })),
+        configured(
+            streaming(&[1 << 30]),
+            json!({ "standby_cluster": { "recovery_min_apply_delay": "60s" } }),
+        ),
+        RegionState::default(),
+    ] {
+        assert_eq!(promote(&us, &eu, &args), Err(Reason::Unsafe), "{us:?}");
+    }
+}
+
+#[test]
+fn a_takeover_needs_fencing_that_nothing_contradicts() {
+    let (us, lost) = (region(Role::Standby, &[100]), RegionState::default());
+    let fenced = PromoteArgs { fenced: vec!["eu".to_owned()], ..PromoteArgs::default() };
+    assert_eq!(promote(&us, &lost, &fenced), Ok(Promotion::Takeover));
+    assert_eq!(promote(&us, &lost, &PromoteArgs::default()), Err(Reason::Unsafe));
+    assert_eq!(promote(&streaming(&[100]), &lost, &fenced), Err(Reason::Unsafe));
+    assert_eq!(promote(&streaming(&[100]), &region(Role::Primary, &[100]), &fenced), Err(Reason::Unsafe));
+}
+
+#[test]
+fn a_takeover_loses_reachable_data_only_on_request() {
+    let (us, careful) = (region(Role::Fenced, &[100]), PromoteArgs::default());
+    let lossy = PromoteArgs { accept_data_loss: true, ..PromoteArgs::default() };
+    assert_eq!(promote(&us, &region(Role::Fenced, &[100]), &careful), Ok(Promotion::Takeover));
+    for eu in [
+        region(Role::Fenced, &[101]),
+        region(Role::Standby, &[50, 60]),
+        promoted(Role::Fenced, &[100]),
+        RegionState { unread: vec!["down".to_owned()], ..region(Role::Fenced, &[100]) },
+    ] {
+        assert_eq!(promote(&us, &eu, &careful), Err(Reason::Unsafe), "{eu:?}");
+        assert_eq!(promote(&us, &eu, &lossy), Ok(Promotion::Takeover));
+    }
+}
+
+#[test]
+fn rejoining_reports_the_wal_after_the_fork() {
+    let us = promoted(Role::Primary, &[100, 900]);
+    let loss = |ends: &[u64]| rejoin_loss(("eu", &region(Role::Fenced, ends)), ("us", &us));
+    assert_eq!(loss(&[100]).unwrap(), None);
+    insta::assert_snapshot!(loss(&[130]).unwrap().unwrap(), @"eu has 30 B of WAL that us lacks");
+    assert!(loss(&[120, 130]).is_err());
+    assert!(loss(&[100, 130]).is_err(), "both regions began a timeline 2 at the same position");
+}
+
+#[test]
+fn only_the_older_of_two_primaries_can_be_demoted() {
+    let (old, new) = (region(Role::Primary, &[130]), promoted(Role::Primary, &[100, 900]));
+    assert!(check_demotion(("eu", &old), Some(("us", &new)), &DemoteArgs::default()).is_ok());
+    assert!(check_demotion(("us", &new), Some(("eu", &old)), &DemoteArgs::default()).is_err());
+    assert!(
+        check_demotion(("us", &new), None, &DemoteArgs { reinit: true, ..DemoteArgs::default() }).is_err()
+    );
+}
+
+#[test]
+fn a_database_is_created_only_if_no_other_region_can_have_one() {
+    let empty = RegionState { role: Role::Empty, has_empty_member: true, ..RegionState::default() };
+    let may_apply = |is_primary, us: &RegionState| {
+        check_bootstrap(("eu", &empty), is_primary, &[("us", us)], "eu").is_ok()
+    };
+    assert!(may_apply(true, &empty) && !may_apply(false, &empty));
+    for role in [Role::Primary, Role::Standby, Role::Fenced, Role::Unknown] {
+        assert!(!may_apply(true, &region(role, &[100])) && !may_apply(false, &region(role, &[100])));
+    }
+    assert!(may_apply(false, &configured(region(Role::Primary, &[100]), json!({ "slots": { "eu": {} } }))));
+}
+
+#[test]
+fn two_existing_databases_cannot_be_joined() {
+    let (eu, mut us) = (region(Role::Primary, &[100]), region(Role::Standby, &[100]));
+    assert!(check_bootstrap(("eu", &eu), true, &[("us", &us)], "eu").is_ok());
+    us.members.get_mut("node").unwrap().system_id = "other".to_owned();
+    assert!(check_bootstrap(("eu", &eu), true, &[("us", &us)], "eu").is_err());
+}
