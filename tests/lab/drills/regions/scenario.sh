@@ -7,6 +7,7 @@ source "$here/../scenario_helpers.sh"
 BACKUP_UNIT=pgbackrest-backup@full
 EU=(node1 node2 node3) US=(bench9 bench10 bench11)
 declare -A VIP=([eu]=192.168.15.110 [us]=192.168.15.140 [delayed]=192.168.15.50)
+declare -A NAME_SERVER=([eu]=192.168.15.103 [us]=192.168.15.131)
 
 eu() { hacluster --file region-eu.toml "$@"; }
 us() { hacluster --file region-us.toml "$@"; }
@@ -26,6 +27,8 @@ write() { insert "${VIP[$1]}" >>acknowledged; }
 is_read_only() { prints 1 'read-only transaction' insert "${VIP[$1]}"; }
 has_all_rows() { query "${VIP[$1]}" 'table rows' >present && ! grep -vxFf present acknowledged; }
 
+# resolves_to PRIMARY REGION: queries the name server of the region.
+resolves_to() { [[ $(dig +short +time=2 +tries=1 "@${NAME_SERVER[$2]}" db.global.example.org) == "${VIP[$1]}" ]]; }
 
 # expect_roles PRIMARY STANDBY
 expect_roles() {
@@ -33,6 +36,8 @@ expect_roles() {
     has_all_rows "$1"
     eventually has_all_rows "$2"
     is_read_only "$2"
+    eventually resolves_to "$1" eu
+    eventually resolves_to "$1" us
     eventually prints 0 '' "$1" dr status
 }
 
@@ -150,8 +155,9 @@ take_over() {
     local started=$SECONDS
     prints 0 'Data at risk' us dr promote --fenced eu --confirm us
     eventually write us
+    eventually resolves_to us us
     ((SECONDS - started < 300))
-    measured "$1: writes $((SECONDS - started)) s after the command"
+    measured "$1: writes and DNS $((SECONDS - started)) s after the command"
 }
 
 region_lost() {
