@@ -148,6 +148,11 @@ const CODES: &[(&str, &str)] = &[
         "A change of PostgreSQL's certificate would interrupt replication. The nodes must trust a CA before a server presents its certificate, and for as long as a server does.",
     ),
     ("HAC-E194", "`ssh_host` does not lead to exactly the machine that has the node's `address`."),
+    (
+        "HAC-E310",
+        "The overlay network would not connect all nodes, would carry hacluster's own SSH connections, or conflicts with a setting that requires a LAN.",
+    ),
+    ("HAC-E311", "A node's container has no Proxmox server, an invalid size or ID, or an unusable address."),
     ("HAC-E067", "A replication slot would receive no changes, or PostgreSQL or Patroni would reject it."),
     (
         "HAC-E060",
@@ -306,6 +311,14 @@ const CODES: &[(&str, &str)] = &[
         "An extension has a wrong name, is declared in a database that cannot have it, or has an invalid entry in `postgres.extension_packages`.",
     ),
     ("HAC-E183", "`shared_buffers` or `postgres.memory` does not fit into the memory of a node."),
+    (
+        "HAC-E290",
+        "`dr.regions` is incomplete or names an unreadable inventory, or this region cannot take part.",
+    ),
+    (
+        "HAC-E291",
+        "The inventories of two regions differ in a setting that must match, or share a name or address.",
+    ),
     ("HAC-E230", "A playbook's `[[metrics]]`, `[[probe]]` or `[[alert]]` table is invalid."),
     ("HAC-E231", "`[monitoring]` names an alert that does not exist, or sets an invalid threshold."),
     ("HAC-W232", "`[monitoring]` has no receiver, so nobody is notified of an alert."),

@@ -16,8 +16,9 @@ use super::virtual_router::VirtualRouter;
 use crate::registry::config::Contents;
 use crate::registry::config::PostgresInstance;
 use crate::registry::config::reserved_memory;
-use crate::registry::config::{DockerApp, NodeSizing, Route, Server};
+use crate::registry::config::{DockerApp, Guest, NodeSizing, Overlay, Route, Server};
 use crate::registry::config::{cron_jobs, image_digests, ingress_apps};
+use crate::registry::config::{region_slot, region_variables};
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
 pub(super) fn context(tables: &Tables, hosts: &[Host]) -> Value {
@@ -55,6 +56,8 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "dns_records": dns_records(tables),
         "with": roles.collect::<Map<_, _>>(),
         "virtual_routers": virtual_routers(tables, hosts),
+        "overlay": Overlay::of(tables).map(|overlay| overlay.variables(tables)),
+        "containers": Guest::all(tables).iter().map(Guest::variables).collect::<Vec<_>>(),
         "reach": reach(tables, hosts),
         "s3_host": endpoint_authority(&tables.s3.endpoint),
         "step_timeout": tables.ssh.step_timeout.length().as_secs(),
@@ -80,14 +83,17 @@ fn add_applications(tables: &Tables, hosts: &[Host], computed: &mut Value) {
     let routes = if tables.has_built_in("edge") { Route::all(tables, hosts) } else { Vec::new() };
     computed["container_network"] = json!(tables.container_network());
     computed["docker_apps"] = DockerApp::all(tables).iter().map(|app| app.variables(hosts)).collect();
+    computed["nomad_apps"] = DockerApp::on_nomad(tables).iter().map(|app| app.variables(hosts)).collect();
     computed["cron_jobs"] = cron_jobs(tables);
     computed["ingress_apps"] = ingress_apps(tables);
     computed["edge_names"] = json!(routes.iter().flat_map(|route| &route.names).collect::<BTreeSet<_>>());
     computed["edge_routes"] = to_json(&routes);
 }
 
-/// Adds the lists of users, databases and other objects of each PostgreSQL instance.
+/// Adds the lists of users, databases and other objects of each PostgreSQL instance, and the other regions.
 fn add_database_objects(tables: &Tables, computed: &mut Value) {
+    computed["regions"] = region_variables(tables);
+    computed["region_slot"] = region_slot(tables).into();
     let instances = [("postgres", PostgresInstance::Cluster), ("timescaledb", PostgresInstance::Timescaledb)];
     for (name, instance) in instances {
         computed[format!("{name}_server")] = Server::of(tables, instance).variables();
@@ -119,7 +125,7 @@ fn ingress_nodes<'h>(tables: &Tables, hosts: &'h [Host]) -> Vec<&'h str> {
 fn host_variables(tables: &Tables, host: &Host, hosts: &[Host], reservations: &[(&str, u64)]) -> Value {
     let mut value = to_json(host);
     value["ports"] = to_json(&ports(tables, host));
-    let apps = DockerApp::all(tables).into_iter().filter(|app| app.runs_on(host));
+    let apps = DockerApp::standalone(tables).into_iter().filter(|app| app.runs_on(host));
     value["apps"] = apps.map(|app| app.variables(hosts)).collect();
     value["reserved_memory"] = json!(reserved_memory(tables, host));
     value["sizing"] = to_json(&NodeSizing::of(tables, host, reservations));

@@ -11,7 +11,7 @@ use super::host::Host;
 use super::port_map::{AllowedClients, Number, PortRule, member_port};
 use super::tables::Tables;
 use super::value::address::Cidr;
-use crate::registry::config::DockerApp;
+use crate::registry::config::{DockerApp, region_sources};
 
 /// A port on which a service of a node listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -44,7 +44,7 @@ fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
     let port = |number: u16, service: String| {
         let path = match row.number {
             Number::Ssh => format!("{}.port", host.path),
-            _ => row.key().unwrap_or(row.on).to_owned(),
+            _ => row.key().unwrap_or_else(|| tables.catalog.role_owner(row.on)).to_owned(),
         };
         let settable = row.key().is_some();
         Port { name: row.name, number, protocol: row.protocol, service, path, on: row.on, settable }
@@ -81,6 +81,7 @@ pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, V
             Some(restriction) => restricted_sources(tables, hosts, row, restriction),
             None => row.from.iter().flat_map(|who| networks(tables, hosts, *who)).collect(),
         };
+        all.extend(region_sources(tables, row.name));
         all.sort();
         all.dedup();
         all

@@ -1,16 +1,20 @@
 //! The list of inventory rules. `inventory::check` describes the conventions that they follow.
 
 use crate::component::app::checks as app;
+use crate::component::consul::checks as consul;
 use crate::component::docker::checks as docker;
+use crate::component::dr::checks as dr;
 use crate::component::edge::checks as edge;
 use crate::component::etcd::checks as etcd;
 use crate::component::haproxy::checks as haproxy;
 use crate::component::ingress::checks as ingress;
 use crate::component::k3s::checks as k3s;
 use crate::component::metallb::checks as metallb;
+use crate::component::overlay::checks as overlay;
 use crate::component::patroni::checks as patroni;
 use crate::component::pgbouncer::checks as pgbouncer;
 use crate::component::postgres::checks as postgres;
+use crate::component::proxmox::checks as proxmox;
 use crate::component::service_parameters;
 use crate::inventory::Inventory;
 use crate::inventory::check::free::FreeAddresses;
@@ -49,6 +53,13 @@ const RULES: &[Rule] = &[
     sites::duplicate_names,
     sites::overlapping_subnets,
     sites::candidates_outside_vip_lan,
+    overlay::ssh_through_overlay,
+    overlay::incompatible_settings,
+    overlay::tailscale_subnet,
+    overlay::wireguard_endpoints,
+    overlay::wireguard_clients,
+    proxmox::missing_hypervisors,
+    proxmox::containers,
     failure_domains::lost_quorums,
     failure_domains::only_backup,
     failure_domains::missing_sites,
@@ -72,6 +83,7 @@ const RULES: &[Rule] = &[
     references::missing_components,
     references::missing_roles,
     components::unknown_tags,
+    components::unmatched_role_selectors,
     components::missing_dependencies,
     components::declared_validations,
     |inventory| invalid_reservations(inventory),
@@ -91,9 +103,14 @@ const RULES: &[Rule] = &[
     firewall::ineffective_restrictions,
     tls::competing_parameters,
     docker::overlapping_subnet,
+    dr::region_list,
+    dr::own_settings,
+    dr::mismatches,
     app::missing_runtime,
     app::keys_of_other_runtime,
     app::placement,
+    app::nomad_replicas,
+    consul::datacenters,
     app::cron_schedules,
     edge::routes,
     edge::vip,

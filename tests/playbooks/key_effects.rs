@@ -17,7 +17,12 @@ const EXTRA_TABLES: &str = r#"
 limits = { hosts = 4 }
 packages = { versions = { chrony = "4.6" } }
 pgbouncer = { enabled = true }
-haproxy = { enabled = true }
+haproxy = { enabled = true, local = true }
+pgcat = { enabled = true, hosts = ["node3"], port = 6433 }
+geodns = { enabled = true, addresses = ["192.0.2.1"] }
+gdnsd = { enabled = true, hosts = ["node3"] }
+route53 = { enabled = true }
+cloudflare_dns = { enabled = true }
 docker = { enabled = true }
 secrets = { external = [{ name = "outside", env = "OUTSIDE" }] }
 compose = [
@@ -35,6 +40,7 @@ ingress = { enabled = true }
 cloudflare = { enabled = true }
 app = { enabled = true, image = "example.org/app:1" }
 backup = { enabled = true, host = "nas" }
+backup_copy = { enabled = true }
 redis = { hosts = ["node1", "node2", "node3"], persistence = "1s" }
 sentinel = { enabled = true }
 dumps = { enabled = true, recipients = ["age1x"] }
@@ -59,12 +65,15 @@ allow = [{ port = 8080, from = "192.0.2.0/24" }]
 restrict = [{ port = 6379 }]
 "#;
 
-/// The tables that turn monitoring on. They are kept apart because they double the time to expand an inventory.
+/// The tables of monitoring, Consul and Nomad. They are kept apart because they double the time to expand an
+/// inventory.
 const MONITORING_TABLES: &str = r#"
 monitoring = { enabled = true }
 grafana = { enabled = true }
 logs = { enabled = true }
 traces = { enabled = true }
+consul = { servers = ["node1"], hosts = ["node1"] }
+nomad = { servers = ["node1"], hosts = ["node2"] }
 receiver = [{ type = "email", to = ["ops@example.org"], smtp = "mail.example.org" }]
 "#;
 
@@ -108,6 +117,10 @@ const EXEMPT_KEYS: &[(&str, &str)] = &[
     ("truenas.site", "the failure domains in warnings, `explain faults` and `plan`"),
     ("truenas.power_feed", "the failure domains in warnings, `explain faults` and `plan`"),
     ("truenas.hypervisor", "the failure domains in warnings, `explain faults` and `plan`"),
+    ("dr.hosts", "needs a second inventory, which `regions.rs` provides"),
+    ("dr.regions", "needs a second inventory, which `regions.rs` provides"),
+    ("dr.initial_role", "needs a second inventory, which `regions.rs` provides"),
+    ("dr.delay", "needs a second inventory, which `regions.rs` provides"),
     (".limits", "how many hosts `apply` does at once"),
     ("backup.user", "the account of a repository that is reached by SFTP"),
 ];
@@ -141,6 +154,8 @@ impl RenderedEffects {
         };
         let text = if let Kind::File(file) = &kind {
             file.text.as_ref().map(|text| cluster.secrets.mask().redact(text.expose()))
+        } else if let Kind::Command(command) = &kind {
+            command.stdin.as_ref().map(|text| cluster.secrets.mask().redact(text.expose()))
         } else {
             None
         };
@@ -214,9 +229,21 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
-const SECRET_NAMES: [&str; 16] = [
+const SECRET_NAMES: &[&str] = &[
+    "cloudflare_dns-api_token",
+    "route53-access_key",
+    "route53-secret_key",
+    "pgcat-admin_password",
+    "backup_copy-access_key",
+    "backup_copy-secret_key",
     "traces-password",
     "logs-password",
+    "consul-gossip_key",
+    "consul-management_token",
+    "consul-agent_token",
+    "consul-service_token",
+    "nomad-gossip_key",
+    "nomad-management_token",
     "grafana-password",
     "monitoring-password",
     "monitoring-exporter_password",
@@ -240,7 +267,9 @@ fn is_about_monitoring(path: &str) -> bool {
 
 #[test]
 fn every_key_has_an_effect() {
-    assert!(check_keys(&unmonitored_inventory(), |path| !is_about_monitoring(path)) > 90);
+    assert!(
+        check_keys(&unmonitored_inventory(), |path| !is_about_monitoring(path) && !is_about_sites(path)) > 90
+    );
 }
 
 #[test]
@@ -248,11 +277,26 @@ fn every_monitoring_key_has_an_effect() {
     assert!(check_keys(&base_inventory(), is_about_monitoring) > 20);
 }
 
+/// Returns true for the keys that need their own inventory, because an overlay excludes VIPs.
+pub(super) fn is_about_sites(path: &str) -> bool {
+    ["wireguard", "tailscale", "proxmox", "node.container"].iter().any(|table| path.contains(table))
+}
+
+#[test]
+fn every_overlay_and_container_key_has_an_effect() {
+    let base = |table| super::sites::inventory_with(table).parse::<Table>().unwrap();
+    assert!(
+        check_keys(&base("[wireguard]"), |path| is_about_sites(path) && !path.contains("tailscale")) > 20
+    );
+    assert!(check_keys(&base("[tailscale]"), |path| path.contains("tailscale")) > 5);
+}
+
 /// Asserts that each selected key has an effect on `base`. Returns the number of keys.
 fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
     // Generate these secrets once, because manifests and verifiers are derived from them.
-    let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(&SECRET_NAMES);
+    let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(SECRET_NAMES);
+    let secrets = secrets.with_generated(&["wireguard-key_seed", "tailscale-auth_key"]);
     let cluster =
         || RenderedEffects::parse_cluster(&base.to_string(), &secrets).unwrap_or_else(|why| panic!("{why}"));
     let before = RenderedEffects::from_cluster(&cluster());

@@ -16,6 +16,7 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         }
         "compose/env.j2" | "coolify/env.j2" => by_line(dotenv),
         "kamal/authorized_keys.j2" | "coolify/authorized_keys.j2" => by_line(|line| vec![line.to_owned()]),
+        "pgcat/pgcat.toml.j2" => yaml(&serde_json::to_string(&text.parse::<toml::Table>().unwrap()).unwrap()),
         // Parse each line twice, because Sentinel rewrites its configuration without quotes and reads it
         // again.
         "sentinel/sentinel.conf.j2" => by_line(|line| backslash_words(&backslash_words(line).join(" "))),
@@ -23,8 +24,12 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "timescaledb/pg_hba.conf.j2" | "pgbouncer/pg_hba.conf.j2" => by_line(hba_fields),
         "pgbouncer/userlist.txt.j2" => by_line(pgbouncer_fields),
         "pgbouncer/client-keys.j2" => by_line(|line| line.splitn(2, ' ').map(str::to_owned).collect()),
-        "backup/pgbackrest.conf.j2" | "backup/offsite.conf.j2" => by_line(ini),
-        "backup/rclone.conf.j2" => by_line(|line| ini(&line.replace("%(type)s", "s3"))),
+        "backup/pgbackrest.conf.j2" | "backup/offsite.conf.j2" | "backup_copy/pgbackrest.conf.j2" => {
+            by_line(ini)
+        }
+        "backup/rclone.conf.j2" | "backup_copy/rclone.conf.j2" => {
+            by_line(|line| ini(&line.replace("%(type)s", "s3")))
+        }
         _ if extension == "password" => vec![text.trim().to_owned()],
         "monitoring/redis.env.j2" => by_line(shell_words),
         "grafana/datasources.yaml.j2" | "coolify/compose.yaml.j2" => {

@@ -28,6 +28,7 @@ mod public_certificate;
 mod clients;
 mod components;
 mod confirmation;
+mod consul_nomad;
 mod partition;
 mod data_disk;
 mod database;
@@ -45,6 +46,7 @@ mod drift_table;
 mod drift_timer;
 mod faults;
 mod rolling_degraded;
+mod geodns;
 mod growth;
 mod hand_back;
 mod host;
@@ -83,6 +85,7 @@ mod readonly;
 mod rebuilt;
 mod recovery;
 mod redis_standby;
+mod regions;
 mod rejoin;
 mod releases;
 mod reset;
@@ -96,8 +99,10 @@ mod secrets_recover;
 mod selected;
 mod sentinel;
 mod clock_skew;
+mod sites;
 mod slots;
 mod speed;
+mod backup_copies;
 mod backup_faults;
 mod interrupted;
 mod storm;
@@ -106,6 +111,7 @@ mod address_conflicts;
 mod switchover;
 mod synchronous;
 mod telemetry;
+mod three_sites;
 mod timescaledb;
 mod diagnostics;
 mod restore_tests;
@@ -193,11 +199,17 @@ const SECOND_LANE: &[&[Drill]] = &[
     k3s_ingress::DRILLS,
     k3s_operations::DRILLS,
     apps::DRILLS,
+    consul_nomad::DRILLS,
     url::DRILLS,
     public_certificate::DRILLS,
     truenas::DRILLS,
+    sites::DRILLS,
     redis_standby::DRILLS,
+    regions::DRILLS,
+    backup_copies::DRILLS,
     vendor_repository::DRILLS,
+    geodns::DRILLS,
+    three_sites::DRILLS,
     monitoring::DRILLS,
     telemetry::DRILLS,
     dirty::DRILLS,
