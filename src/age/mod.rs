@@ -3,7 +3,10 @@
 //! A file is encrypted to recipients (public keys) and decrypted with an `Identity` (a private
 //! key). Plugins are never executed: recipients and identities that name one are rejected.
 
-#![expect(deprecated, reason = "operators have X25519 and SSH keys, and the age program of Debian reads no others")]
+#![expect(
+    deprecated,
+    reason = "operators have X25519 and SSH keys, and the age program of Debian reads no others"
+)]
 
 mod cipher;
 mod identity;

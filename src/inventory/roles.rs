@@ -33,21 +33,27 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
     let mut count = 0;
     while count != roles.len() {
         count = roles.len();
-    for component in tables.catalog.components() {
-        let table = tables.of(component);
-        let is_selected = |key: &str| {
-            let mut selectors = table[key].as_array().into_iter().flatten().filter_map(|word| word.as_str());
-            component.is_enabled_by(table) && selectors.any(|word| selects(word, node, &roles))
-        };
-        let assigned = component
-            .setting_roles()
-            .filter(|(key, role)| explicit(role).unwrap_or_else(|| is_selected(key)));
-        let assigned: Vec<_> = assigned.map(|(_, role)| role).collect();
-        let is_default = || !assigned.is_empty() || is_placed_on(component, tables, node, &roles);
-        if explicit(component.name).unwrap_or_else(is_default) {
-            for role in [component.name].into_iter().chain(assigned) { if !roles.contains(&role) { roles.push(role); } }
+        for component in tables.catalog.components() {
+            let table = tables.of(component);
+            let is_selected = |key: &str| {
+                let mut selectors =
+                    table[key].as_array().into_iter().flatten().filter_map(|word| word.as_str());
+                component.is_enabled_by(table) && selectors.any(|word| selects(word, node, &roles))
+            };
+            let assigned = component
+                .setting_roles()
+                .filter(|(key, role)| explicit(role).unwrap_or_else(|| is_selected(key)));
+            let assigned: Vec<_> = assigned.map(|(_, role)| role).collect();
+            let is_default = || !assigned.is_empty() || is_placed_on(component, tables, node, &roles);
+            if explicit(component.name).unwrap_or_else(is_default) {
+                for role in [component.name].into_iter().chain(assigned) {
+                    if !roles.contains(&role) {
+                        roles.push(role);
+                    }
+                }
+            }
         }
-    }}
+    }
     roles
 }
 

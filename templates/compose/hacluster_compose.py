@@ -147,8 +147,8 @@ class Project:
     def wait_for_handover(self) -> None:
         deadline = time.monotonic() + HANDOVER_SECONDS
         while self.settings["peer"] and self.belongs_to_peer():
-            # After a power failure, Docker restarts the containers on its own.
-            self.compose("stop")
+            # After a power failure, Docker restarts the containers on its own, even if they were stopped.
+            self.compose("down", "--remove-orphans")
             if time.monotonic() > deadline:
                 raise Failure(f"{self.name} is active on {self.settings['peer']}; run `hacluster apply`")
             time.sleep(2)
@@ -210,6 +210,8 @@ class Project:
             self.compose("down", "--remove-orphans")
 
     def mark_standby(self) -> None:
+        # systemd runs `down` only for a unit that has started.
+        self.down()
         with self.lock():
             (self.state / "standby").touch()
 

@@ -199,7 +199,8 @@ async fn closed_or_unresponsive_port_is_reported_as_unreachable() {
             known_hosts: vec!["/nonexistent".into()],
             accept_new: false,
             connect_timeout: Duration::from_millis(200),
-            via: None, proxy_command: None,
+            via: None,
+            proxy_command: None,
         };
         let error = Connection::open(&target, &Dialer::default()).await.unwrap_err();
         assert!(error.is_unreachable() && error.to_string().contains(expected), "{error}");

@@ -75,12 +75,12 @@ pub(super) fn check_compose(stage: &mut Stage) -> Result {
     check_wiki_data(stage)?;
     check_coolify_on_standby(stage)?;
     stage.lab.control(&["boot", "node1"])?;
-    wait_for("the old node to stop its container", seconds(120), seconds(2), || {
-        stage.lab.sh("node1", "docker ps -a -f name=wiki -f status=exited | grep -q wiki")
+    wait_for("the old node to remove its container", seconds(120), seconds(2), || {
+        stage.lab.sh("node1", "docker info && ! docker ps -a | grep wiki")
     })?;
     super::faults::wait_for_replication(stage)?;
     apply(stage)?;
-    stage.lab.sh("node1", "! docker ps | grep -E 'wiki|coolify' && ! systemctl is-active compose-wiki")?;
+    stage.lab.sh("node1", "! docker ps -a | grep -E 'wiki|coolify' && ! systemctl is-active compose-wiki")?;
     stage.lab.sh("node2", "systemctl start compose-wiki.backup")?;
     stage.lab.sh("node1", "ls /var/lib/hacluster-compose/wiki/*_node2.tar.gz").map(drop)
 }

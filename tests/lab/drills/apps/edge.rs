@@ -78,6 +78,9 @@ pub(super) fn check_routes_and_options(stage: &mut Stage, site: &Site) -> Result
     }
     let burst = site.curl(stage, "/files/?[1-30]", &[])?.stderr;
     ensure!(burst.contains("429"), "the rate limit rejected none of 30 requests: {burst}");
+    // The route would be unhealthy after the power cut, which leaves the NAS off.
+    stage.workdir.edit(ROUTE, "[[app]]\n")?;
+    apply(stage)?;
     check_lost_routes_are_repaired(stage, site)
 }
 
