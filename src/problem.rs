@@ -11,7 +11,7 @@ use crate::span::{Source, SourceLocation};
 /// The maximum number of problems reported in one run. Further problems are not counted.
 pub const MAX_PROBLEMS: usize = 50;
 /// The maximum length of a message or hint in characters. Both may quote arbitrarily long input.
-const MAX_MESSAGE_CHARS: usize = 400;
+const MAX_MESSAGE_CHARS: usize = 800;
 
 fn truncate_message(text: String) -> String {
     match text.char_indices().nth(MAX_MESSAGE_CHARS) {
