@@ -240,7 +240,7 @@ impl<'a> Expansion<'a> {
                 let items = self.each_items(playbook.each.as_ref(), &playbook.source, &instance.context)?;
                 items.iter().map(|item| with_item(item, &instance.context)).collect()
             } else {
-                vec![instance.context.clone()]
+                vec![Value::clone(&instance.context)]
             };
             for context in contexts {
                 // Skip a unit whose `when` condition excludes this node or item.

@@ -126,7 +126,7 @@ pub(super) fn check_restore_from_dump(stage: &mut Stage) -> Result {
 pub(super) fn check_kamal(stage: &mut Stage, site: &Site) -> Result {
     let key = read(&stage.lab.cache.join("id_ed25519.pub"))?;
     let tables = format!(
-        "[kamal]\nport = 8080\ndatabase = \"{}\"\nauthorized_keys = [{:?}]\n\n[[route]]\nname = \"kamal\"\nnames = [\"{}\"]\n\
+        "[kamal]\nhosts = [\"node2\"]\nport = 8080\ndatabase = \"{}\"\nauthorized_keys = [{:?}]\n\n[[route]]\nname = \"kamal\"\nnames = [\"{}\"]\n\
         path = \"/api\"\nhosts = [\"@kamal\"]\nport = 8080\nhealth = \"/health\"\n\n[firewall]\n",
         site.database,
         key.trim(),
