@@ -34,6 +34,7 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "reinit" | "restart" | "redis promote" => &["node2"],
         "node add" => &["node9", "192.168.15.109"],
         "import cutover" | "import abort" | "secrets get" | "secrets set" | "secrets rotate" => &["shop"],
+        "man" => &["pages"],
         "completions" => &["bash"],
         "explain" => &["faults"],
         "render" => &["--probe", "node1"],
@@ -102,8 +103,10 @@ fn global_flags_behave_the_same_for_every_command() {
                 assert!(output.code == 1 && stream.contains("`completions` prints a script"), "{details}");
                 continue;
             }
-            let should_pass =
-                works || command == "schema" || (command == "explain" && extra_args == ["HAC-E035"]);
+            let should_pass = works
+                || command == "schema"
+                || command == "man"
+                || (command == "explain" && extra_args == ["HAC-E035"]);
             assert_eq!(output.code, i32::from(!should_pass), "{details}");
             match flag[0].as_str() {
                 "--json" => assert!(is_json(&output.out) && output.err.is_empty(), "{details}"),

@@ -253,6 +253,8 @@ fn every_template_is_used() {
         )
         .chain(playbooks.values().flat_map(|source| included_templates(&source.text)))
         .chain(retired)
+        // An inventory names this template, as the `file` of a Compose project.
+        .chain(["coolify/compose.yaml.j2"])
         .collect();
     let available: BTreeSet<&str> = cluster.renderer.names().collect();
     assert_eq!(available, used);

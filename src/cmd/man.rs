@@ -7,11 +7,15 @@ use clap::CommandFactory as _;
 
 use crate::cli::Cli;
 use crate::error::{Exit, Failure, Reason};
+use crate::report::ui::Ui;
 
-pub(super) fn run(directory: &Path) -> Result<Exit, Failure> {
+pub(super) fn run(ui: &Ui, directory: &Path) -> Result<Exit, Failure> {
     let written =
         fs::create_dir_all(directory).and_then(|()| clap_mangen::generate_to(Cli::command(), directory));
-    written.map(|()| Exit::Clean).map_err(|error| {
+    written.map_err(|error| {
         Failure::new(Reason::Usage, format!("cannot write the man pages to {}: {error}", directory.display()))
-    })
+    })?;
+    ui.json(&serde_json::json!({ "type": "man", "directory": directory }))?;
+    ui.print_success(&format!("Wrote the man pages to {}.\n", directory.display()))?;
+    Ok(Exit::Clean)
 }

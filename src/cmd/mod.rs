@@ -164,7 +164,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Rollback { run, auto_approve } => rollback::run(ui, globals, run.as_deref(), *auto_approve),
         Command::Schema => explain::keys::print_schema(ui, globals),
         Command::Completions { shell } => completions::run(ui, *shell),
-        Command::Man { directory } => man::run(directory),
+        Command::Man { directory } => man::run(ui, directory),
     }
 }
 

@@ -29,6 +29,16 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
     roles.retain(|role| !agent || !is_server_role(role));
     let kubernetes = agent || roles.contains(&"k3s");
     roles.retain(|role| kubernetes || !IN_KUBERNETES.contains(role));
+    with_component_roles(roles, tables, node, explicit)
+}
+
+/// Adds the roles of the declared components. `explicit` returns the node's own setting for a role.
+fn with_component_roles(
+    mut roles: Vec<&'static str>,
+    tables: &Tables,
+    node: &NodeAttributes<'_>,
+    explicit: impl Fn(&str) -> Option<bool>,
+) -> Vec<&'static str> {
     // A component can be placed by the role of a later component, so repeat until no role is added.
     let mut count = 0;
     while count != roles.len() {
@@ -104,7 +114,7 @@ mod tests {
     #[test]
     fn a_component_follows_a_role_that_sorts_after_it() {
         let hosts = read("dumps = { hosts = [\"@redis\"], recipients = [\"age1x\"] }").hosts();
-        assert_eq!(Vec::from_iter(hosts.iter().map(|host| host.has("dumps"))), [true, true, false]);
+        assert_eq!(hosts.iter().map(|host| host.has("dumps")).collect::<Vec<_>>(), [true, true, false]);
     }
 
     #[test]

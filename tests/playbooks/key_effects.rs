@@ -72,8 +72,8 @@ monitoring = { enabled = true }
 grafana = { enabled = true }
 logs = { enabled = true }
 traces = { enabled = true }
-consul = { servers = ["node1"], hosts = ["node1"] }
-nomad = { servers = ["node1"], hosts = ["node2"] }
+consul = { enabled = true, servers = ["node1"], hosts = ["node1"] }
+nomad = { enabled = true, servers = ["node1"], hosts = ["node2"] }
 receiver = [{ type = "email", to = ["ops@example.org"], smtp = "mail.example.org" }]
 "#;
 

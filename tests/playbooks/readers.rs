@@ -11,9 +11,10 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
     let by_line = |read: fn(&str) -> Vec<String>| lines().flat_map(read).collect();
     let extension = template.trim_end_matches(".j2").rsplit('.').next().unwrap();
     match template {
-        "redis/redis.conf.j2" | "cloudflare/login.j2" | "monitoring/client.curl.j2" => {
-            by_line(backslash_words)
-        }
+        "redis/redis.conf.j2"
+        | "coolify/redis.conf.j2"
+        | "cloudflare/login.j2"
+        | "monitoring/client.curl.j2" => by_line(backslash_words),
         "compose/env.j2" | "coolify/env.j2" => by_line(dotenv),
         "kamal/authorized_keys.j2" | "coolify/authorized_keys.j2" => by_line(|line| vec![line.to_owned()]),
         "pgcat/pgcat.toml.j2" => yaml(&serde_json::to_string(&text.parse::<toml::Table>().unwrap()).unwrap()),

@@ -17,6 +17,10 @@ const CODE: &str = "HAC-E310";
 /// Rejects the settings that would make SSH depend on the overlay.
 pub(crate) fn ssh_through_overlay(inventory: &Inventory) -> Vec<Problem> {
     let Some(overlay) = Overlay::of(inventory) else { return Vec::new() };
+    // An inventory that still describes a LAN would also fail here for every node.
+    if !incompatible_settings(inventory).is_empty() {
+        return Vec::new();
+    }
     let subnet = inventory.network.subnet;
     let is_inside = |name: &str| {
         name.parse().is_ok_and(|address| subnet.contains(address))
@@ -39,7 +43,7 @@ pub(crate) fn ssh_through_overlay(inventory: &Inventory) -> Vec<Problem> {
     let is_within = |source: &Cidr| subnet.contains(source.network()) && subnet.contains(source.broadcast());
     if firewall.enabled.on() && firewall.ssh_from.iter().chain(&firewall.trust).all(is_within) {
         let message = "`firewall.ssh_from` admits only the overlay, which hacluster does not use for SSH";
-        let help = "add the network from which you connect to each node's `ssh_host`";
+        let help = "write for example ssh_from = [\"203.0.113.0/24\"], the network from which you connect";
         problems.push(inventory.problem(CODE, "firewall.ssh_from", message).help(help));
     }
     problems
@@ -78,7 +82,10 @@ pub(crate) fn incompatible_settings(inventory: &Inventory) -> Vec<Problem> {
     for host in inventory.hosts() {
         reject(&format!("{}.interface", host.path), &interface_help);
         if !host.has(overlay.name) {
-            reject(&format!("{}.roles", host.path), "keep the overlay's role; every node joins the overlay");
+            reject(
+                &format!("{}.roles", host.path),
+                "remove the line or the overlay's entry; every node joins the overlay",
+            );
         }
     }
     problems

@@ -83,9 +83,20 @@ pub(crate) fn plan_promotion(
     let Some(index) = primary else {
         return check_takeover(target, leader, others, args).map(|()| Promotion::Takeover);
     };
-    let (old_name, old) = others[index];
-    check_not_paused(others[index])?;
-    check_related(target, &others[index..=index])?;
+    let lag = others[index].1.bytes_missing_from(leader) + leader.unreplayed_bytes;
+    check_switch(target, others[index], lag, args).map(|()| Promotion::Switch(index))
+}
+
+/// Checks that the primary region can hand over to `target`, which is `lag` bytes behind, without losing data.
+fn check_switch(
+    target: NamedState<'_>,
+    primary: NamedState<'_>,
+    lag: u64,
+    args: &PromoteArgs,
+) -> Result<(), Failure> {
+    let ((name, state), (old_name, _)) = (target, primary);
+    check_not_paused(primary)?;
+    check_related(target, &[primary])?;
     if args.fenced.iter().any(|fenced| fenced == old_name) {
         return Err(refusal(
             &format!("region {old_name} is not fenced: it accepts writes"),
@@ -98,14 +109,13 @@ pub(crate) fn plan_promotion(
         );
         return Err(refusal(&format!("region {name} does not stream from {old_name}"), hint));
     }
-    let lag = old.bytes_missing_from(leader) + leader.unreplayed_bytes;
     if lag > MAX_SWITCH_LAG {
         return Err(refusal(
             &format!("region {name} lags by {}", format_bytes(lag)),
             "wait until `hacluster dr status` shows that it has caught up",
         ));
     }
-    Ok(Promotion::Switch(index))
+    Ok(())
 }
 
 fn check_takeover(

@@ -33,8 +33,12 @@ pub(crate) struct Region<'a> {
 impl<'a> Region<'a> {
     /// Observes a region, which may be unreachable. With `command`, locks its reachable hosts first.
     pub(crate) async fn open(workspace: &'a Workspace, command: Option<&str>) -> Result<Self, Failure> {
-        let names: Vec<&str> =
-            workspace.hosts.iter().filter(|host| !host.is_hypervisor()).map(|host| host.name.as_str()).collect();
+        let names: Vec<&str> = workspace
+            .hosts
+            .iter()
+            .filter(|host| !host.is_hypervisor())
+            .map(|host| host.name.as_str())
+            .collect();
         let reached = connect::connect_hosts(workspace, &names, &()).await?;
         let locked = match command.filter(|_| !reached.ok.is_empty()) {
             Some(command) => Some(LockedHosts::lock(&reached.ok, command).await?),

@@ -31,7 +31,7 @@ pub(crate) fn options_without_mode(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("`{key}` requires synchronous replication, which is off");
         inventory
             .problem("HAC-E054", key, message)
-            .help("add synchronous = true to [postgres], or remove this line")
+            .help("remove the line, or add synchronous = true to [postgres]")
     };
     options.into_iter().filter(|(_, is_set)| *is_set && !postgres.synchronous).map(problem).collect()
 }

@@ -32,7 +32,7 @@ pub(super) fn prepare(stage: &mut Stage) -> Result<S3Server> {
     Ok(server)
 }
 
-/// Waits until a PromQL query returns a series.
+/// Waits until a Prometheus query returns a series.
 pub(super) fn wait_for_series(stage: &Stage, query: &str) -> Result {
     let curl = "curl -q -K /etc/hacluster-monitoring/client.curl https://127.0.0.1:9090/api/v1/query";
     wait_for(query, seconds(180), seconds(5), || {
