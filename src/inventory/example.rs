@@ -26,6 +26,7 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
             }
         }
         "data" | "dataset" => "\"/srv/data\"",
+        "geoip_database" => "\"/var/lib/GeoIP/GeoLite2-Country.mmdb\"",
         "hostname" => "\"app.example.org\"",
         "privileges" => "[\"CONNECT\"]",
         "user" | "name" if table.starts_with("postgres") => "\"app\"",
