@@ -6,7 +6,7 @@
 //! has been replaced.
 //!
 //! Every change from primary to standby passes through the fenced state, in which a region is read-only
-//! and follows nobody. Patroni can rewind the data only after the region leaves that state, so the WAL
+//! and has no upstream. Patroni can rewind the data only after the region leaves that state, so the WAL
 //! positions are compared first.
 
 pub(crate) mod checks;
