@@ -76,6 +76,11 @@ class Collection:
             request(self.run, "PUT", f"{self.path}/{item['id']}", fields)
         return str(item["id"])
 
+    def delete_unused(self) -> None:
+        for item in self.unused:
+            self.run.begin_change(f"delete the {self.kind} {item['description']}")
+            request(self.run, "DELETE", f"{self.path}/{item['id']}")
+
 
 def monitor_fields(pool: Pool, interval: int) -> Json:
     fields = {"type": pool.check, "port": pool.port, "interval": interval, "timeout": 5, "retries": 2}
@@ -132,9 +137,8 @@ def publish(run: Run) -> None:
             monitor = monitors.ensure(label, monitor_fields(pool, run.settings["check_interval"]))
             by_id[pools.ensure(label, pool_fields(pool, label, monitor))] = pool
         balancers.ensure(name, balancer_fields(by_id))
-    unused = [f"{group.kind} {item['description']}" for group in (balancers, pools, monitors) for item in group.unused]
-    if unused:
-        raise PublishError(f"the inventory no longer declares these objects; delete them: {', '.join(unused)}")
+    for collection in (balancers, pools, monitors):
+        collection.delete_unused()
 
 
 if __name__ == "__main__":

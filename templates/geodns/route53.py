@@ -110,17 +110,16 @@ class HostedZone:
         desired = [record for entry in self.run.pools_by_name().items() for record in self.desired_records(*entry)]
         keys = set(map(record_key, desired))
         changes = [("UPSERT", record) for record in desired if not any(has_fields(old, record) for old in actual)]
+        changes += [("DELETE", record) for record in actual if record_key(record) not in keys]
         for action, record in changes:
             self.run.begin_change(f"{action.lower()} {record['Name']} ({record['SetIdentifier']})")
         if changes:
             # Route 53 applies a batch atomically, so a name never stops resolving.
             batch = {"Changes": [{"Action": action, "ResourceRecordSet": record} for action, record in changes]}
             self.api.change_resource_record_sets(HostedZoneId=self.id, ChangeBatch=batch)
-        unused = [" ".join(record_key(record)) for record in actual if record_key(record) not in keys]
-        used_checks = {record.get("HealthCheckId") for record in desired}
-        unused += [f"health check {check['Id']}" for check in self.checks if check["Id"] not in used_checks]
-        if unused:
-            raise PublishError(f"the inventory no longer declares these objects; delete them: {', '.join(unused)}")
+        for unused in {check["Id"] for check in self.checks} - {record.get("HealthCheckId") for record in desired}:
+            self.run.begin_change(f"delete the health check {unused}")
+            self.api.delete_health_check(HealthCheckId=unused)
 
 
 def publish(run: Run) -> None:

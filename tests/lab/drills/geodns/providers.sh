@@ -88,6 +88,12 @@ declare_pools shop "$europe"
 prints 1 'has a record that this cluster does not manage' apply
 prints 1 'has a load balancer that this cluster does not manage' apply
 declare_pools www "$america"
-prints 1 'no longer declares' apply
-cloudflare $pools | jq -e '[.result[0].origins[].address] == ["198.51.100.1"]'
+apply
+is_converged
+route53 list_health_checks '{}' | jq -e '[.HealthChecks[].HealthCheckConfig.IPAddress] == ["198.51.100.1"]'
+cloudflare $pools | jq -e '[.result[].origins[].address] == ["198.51.100.1"]'
+declare_pools www
+apply
+records | jq -e 'map(.Name) == ["shop.example.org."]'
+cloudflare $balancers | jq -e '[.result[].name] == ["shop.example.net"]'
 echo 'both providers converged, drift was repaired with a node down, and foreign objects were kept'
