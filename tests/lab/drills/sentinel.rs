@@ -85,6 +85,7 @@ fn check_failover(stage: &mut Stage) -> Result<String> {
     let persistent_gap = apply_edit_under_load(stage, &mut client, "persistence = \"1s\"", CACHE)?;
     let cache_gap =
         apply_edit_under_load(stage, &mut client, CACHE, &format!("{CACHE}\nmaxmemory = \"128mb\""))?;
+    check_rolling_restarts(stage)?;
     let written = client.written;
     let lost = cut_off::partition_primary(stage, &mut client)?;
     rebuild_replica_host(stage, &client)?;
@@ -92,6 +93,26 @@ fn check_failover(stage: &mut Stage) -> Result<String> {
         "{:.1} s after a power cut, {persistent_gap:.1} and {cache_gap:.1} s at new settings, 0 of {written} lost; {lost}",
         gap.as_secs_f64()
     ))
+}
+
+/// Checks that the Sentinels restart one at a time, also for a new port or password.
+fn check_rolling_restarts(stage: &mut Stage) -> Result {
+    stage.workdir.edit("[sentinel]", "[sentinel]\nport = 26380")?;
+    stage.expect(0, &APPLY)?;
+    let times = "systemctl show -P ActiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic redis-sentinel | sort -n";
+    let parse = |text: &String| text.lines().flat_map(str::parse).collect::<Vec<u64>>();
+    let mut outages: Vec<_> = stage.lab.on_all(&NODES, times)?.iter().map(parse).collect();
+    outages.sort();
+    ensure!(outages.concat().len() == 6 && outages.concat().is_sorted(), "the restarts overlap: {outages:?}");
+    stage.workdir.edit("\nport = 26380", "")?;
+    stage.expect(0, &APPLY)?;
+    stage.expect(0, &["secrets", "rotate", "redis-admin"])?;
+    stage.expect(0, &APPLY)?;
+    wait_for("three healthy Sentinels", seconds(60), seconds(2), || {
+        let status = stage.expect(0, &["status"])?.stdout;
+        ensure!(status.contains("sentinel: 3 of 3 members healthy"), "{status}");
+        Ok(())
+    })
 }
 
 /// Applies an inventory edit under write load and returns the longest downtime in seconds.
