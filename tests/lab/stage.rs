@@ -95,7 +95,15 @@ impl Stage {
 
     /// Records that the hosts are no longer in the state that the last `prepare` produced.
     pub fn mark_modified(&mut self) {
-        self.host_state = HostState::Modified;
+        if self.host_state != HostState::Unknown {
+            self.host_state = HostState::Modified;
+        }
+    }
+
+    /// Starts spare hosts. The next drill gets a new lab, so that it does not see them.
+    pub fn add_hosts(&mut self, hosts: &[&str]) -> Result {
+        self.host_state = HostState::Unknown;
+        self.lab.control(&[&["up"], hosts].concat()).map(drop)
     }
 
     /// Brings the hosts into a drill's start state, and takes a snapshot if the drill may modify

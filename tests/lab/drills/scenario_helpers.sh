@@ -24,3 +24,12 @@ eventually() {
         sleep 1
     done
 }
+
+# run_phases FUNCTION...: runs the functions in order, and logs their start times to phases.log.
+run_phases() {
+    local phase
+    for phase; do
+        echo "$(date +%T) $phase" | tee -a phases.log >&2
+        "$phase"
+    done
+}

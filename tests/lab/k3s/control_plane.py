@@ -85,3 +85,28 @@ def deploy_coredns(config, client):
         "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}},
     }
     client.apply("/apis/apps/v1/namespaces/kube-system/deployments/coredns", deployment)
+
+
+def define_snapshot_files(client):
+    """Defines the resource in which K3s lists its snapshots. The list stays empty, as on a new K3s cluster."""
+    columns = {"SnapshotName": ".spec.snapshotName", "Node": ".spec.nodeName", "Location": ".spec.location"}
+    version = {
+        "name": "v1",
+        "served": True,
+        "storage": True,
+        "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}},
+        "additionalPrinterColumns": [{"name": k, "type": "string", "jsonPath": v} for k, v in columns.items()],
+    }
+    name = "etcdsnapshotfiles.k3s.cattle.io"
+    definition = {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": name},
+        "spec": {
+            "group": "k3s.cattle.io",
+            "scope": "Cluster",
+            "names": {"plural": "etcdsnapshotfiles", "kind": "ETCDSnapshotFile"},
+            "versions": [version],
+        },
+    }
+    client.apply(f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}", definition)

@@ -61,6 +61,7 @@ def run():
     processes += local.start()
     retry(processes, local.register)
     retry(processes, lambda: control_plane.deploy_coredns(config, client))
+    retry(processes, lambda: control_plane.define_snapshot_files(client))
     print("k3s is up and running", flush=True)
     while True:
         retry(processes, local.reconcile)

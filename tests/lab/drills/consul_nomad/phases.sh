@@ -166,4 +166,4 @@ restore_consul() {
     eventually is_converged
 }
 
-"$1"
+run_phases "$@"

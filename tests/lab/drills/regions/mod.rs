@@ -37,12 +37,8 @@ pub const DRILLS: &[Drill] = &[
 const SECOND_REGION: [&str; 3] = ["bench9", "bench10", "bench11"];
 
 fn run(stage: &mut Stage, phases: &[&str]) -> Result<String> {
-    stage.lab.control(&[&["up"][..], &SECOND_REGION].concat())?;
-    let result = phases.iter().try_fold(String::new(), |_, steps| run_steps(stage, steps));
-    // Later drills expect a lab without the spare hosts.
-    stage.lab.down()?;
-    stage.lab.up()?;
-    result
+    stage.add_hosts(&SECOND_REGION)?;
+    phases.iter().try_fold(String::new(), |_, steps| run_steps(stage, steps))
 }
 
 /// Adds gdnsd to the hosts' repository, which the script cannot do from the lab's network, and runs `steps`.

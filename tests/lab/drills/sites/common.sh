@@ -54,10 +54,7 @@ waits_for_overlay() {
 
 # run_steps SUMMARY STEP...: $STEPS selects other steps, to repeat a part of a drill in a kept lab.
 run_steps() {
-    local step
-    for step in ${STEPS:-${@:2}}; do
-        echo "== $step after $SECONDS s" >&2
-        "$step"
-    done
+    # shellcheck disable=SC2068,SC2086 # a list of names
+    run_phases ${STEPS:-${@:2}}
     echo "${STEPS:-$1}"
 }

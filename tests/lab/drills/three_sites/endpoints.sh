@@ -60,5 +60,5 @@ pgcat() {
 }
 
 (($#)) || set -- install reads writes pgcat
-for phase; do "$phase"; done
+run_phases "$@"
 echo 'reads stayed in the site, and writes were refused while two members claimed to be the primary'

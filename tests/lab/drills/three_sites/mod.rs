@@ -18,22 +18,23 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "three-sites",
         cases: &[],
-        tier: Tier::Full,
-        start_state: StartState::Fresh,
+        tier: Tier::Pods,
+        start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
-        expected: "without the primary or its site, writes resume as `explain faults` predicts, and no row is lost",
+        expected: "without the primary or its site, writes resume as `explain faults` predicts, no row is lost, and Nomad reschedules the application",
         run: three_sites,
     },
 ];
 
 fn three_sites(stage: &mut Stage) -> Result<String> {
-    let on_spare_hosts = |action| stage.lab.control(&[action, "node4", "node5", "witness"]);
-    on_spare_hosts("up")?;
-    on_spare_hosts("reset")?;
-    write_inventory(stage, include_str!("sites.toml"))?;
-    let outcome = run_script(stage, "sites.sh");
-    on_spare_hosts("kill")?;
-    outcome
+    stage.add_hosts(&["node4", "node5", "witness"])?;
+    let example = include_str!("../../../../inventories/three-sites.toml");
+    let (start, end) = example.find("\n[etcd]").zip(example.find("\n[pgcat]")).ok_or("the example lacks a table")?;
+    write_inventory(stage, &[include_str!("sites.toml"), &example[start..end]].concat())?;
+    stage.lab.run(seconds(1200), &["hashicorp", &stage.workdir.path("").to_string_lossy()])?;
+    stage.lab.run(seconds(600), &["packages", "docker-registry", "apache2-utils"])?;
+    stage.lab.run(seconds(600), &["packages", "wireguard-tools", "wireguard-go", "iputils-ping"])?;
+    run_script(stage, "sites.sh")
 }
 
 fn local_endpoints(stage: &mut Stage) -> Result<String> {

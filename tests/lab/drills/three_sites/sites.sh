@@ -12,14 +12,20 @@ other_sites() { seq 3 | grep -vx "$1"; }
 admin_sql() { lab sh "node$1" "runuser -u postgres -- psql -XAt proposals -c \"$2\""; }
 # sql SITE PORT_NAME STATEMENT: uses the site's local endpoint.
 sql() { lab sh "${apps[$1]}" "timeout 15 psql -XAtq '$(cat "$2.url")' -c \"$3\""; }
-primary_site() { sql 1 write 'select right(host(inet_server_addr()), 1)'; }
+primary_site() { sql "${1:-1}" write 'select right(host(inet_server_addr()), 1)'; }
 is_healthy() { prints 0 'sites: healthy' hacluster status; }
 predicts() { prints 0 "$2" hacluster explain faults --without "$1"; }
+serves() { lab sh "${apps[$1]}" "curl -qsf -m 10 http://\$(hostname -I | grep -o '10\.90\.0\.[0-9]*'):20080/$2"; }
+
+prepare() {
+    printf '%s\n' 'registry_username = "lab"' 'registry_password = "secret://registry"' 'migrate = ["bin/migrate"]' >>cluster.toml
+    sed -i 's|ghcr.io/example/proposals|192.168.15.50:5000/web|; s|10.0.0.0/16|192.168.15.0/24|' cluster.toml
+    hacluster secrets init
+    "$here/../../apps/supply_images.sh"
+    lab latency 30 node1,node4 node2,node5 node3,witness
+}
 
 install() {
-    sed -n '/^\[firewall\]/q; /^\[etcd\]/,$p' "$here/../../../../inventories/three-sites.toml" >>cluster.toml
-    hacluster secrets init
-    lab latency 30 node1,node4 node2,node5 node3,witness
     apply
     eventually is_healthy
     is_converged
@@ -75,16 +81,25 @@ predicted_downtime() {
     hacluster explain faults --json | jq 'select(.type == "losses" and .component == "postgres").seconds.worst'
 }
 
-# Sets `victim` to the site of the primary, and `survivors` to the others.
+# Sets `victim` to a site with both the primary and an instance of the application, and `survivors` to the others.
 choose_victim() {
     victim=$(primary_site)
+    for _ in 1 2; do
+        if serves "$victim" health; then break; fi
+        hacluster switchover --auto-approve
+        eventually is_healthy
+        victim=$(eventually primary_site)
+    done
+    serves "$victim" health
     mapfile -t survivors < <(other_sites "$victim")
 }
 
+# Waits for the application in both remaining sites, one of which had no instance.
 survivors_take_over() {
     predicts "site=dc$victim" 'tolerated: writes continue'
     for site in "${survivors[@]}"; do
         eventually is_writing "$site"
+        eventually serves "$site" write.cgi
     done
 }
 
@@ -132,6 +147,35 @@ standbys_lost() {
     eventually is_healthy
 }
 
-(($#)) || set -- install primary_lost site_lost site_isolated standbys_lost
-for phase; do "$phase"; done
+# The fault lasts longer than Patroni's leader lock.
+consul_lost() {
+    victim=$(primary_site)
+    start_clients
+    lab sh "${apps[victim]}" systemctl kill -s STOP consul
+    sleep 40
+    lab sh "${apps[victim]}" systemctl kill -s CONT consul
+    assess 'Consul server frozen' 5 1 2 3
+    [[ $(primary_site) == "$victim" ]]
+}
+
+# The site of the asynchronous standby boots, and gets its overlay addresses a minute late.
+late_overlay() {
+    local primary drop_in=/etc/systemd/system/hacluster-wireguard.service.d
+    primary=$(primary_site)
+    victim=$(admin_sql "$primary" "select right(application_name, 1) from pg_stat_replication where sync_state = 'async'")
+    mapfile -t survivors < <(other_sites "$victim")
+    for node in "node$victim" "${apps[victim]}"; do
+        printf '[Service]\nExecStartPre=/bin/sleep 60\n' | lab sh "$node" "mkdir -p $drop_in && cat >$drop_in/late.conf"
+    done
+    start_clients
+    lab kill "node$victim" "${apps[victim]}"
+    lab boot "node$victim" "${apps[victim]}"
+    eventually sql "$victim" write 'select 1'
+    for node in "node$victim" "${apps[victim]}"; do lab sh "$node" "rm -r $drop_in && systemctl daemon-reload"; done
+    assess 'late overlay' 5 "${survivors[@]}"
+    [[ $(primary_site) == "$primary" ]]
+}
+
+(($#)) || set -- prepare install primary_lost site_lost site_isolated standbys_lost consul_lost late_overlay is_converged
+run_phases "$@"
 [[ ! -e results ]] || echo "longest time without a write: $(paste -sd, results | sed 's/,/, /g')"
