@@ -41,7 +41,7 @@ start_vendor() {
 }
 
 declare_sites() {
-    write_inventory 100.64.0.0/10 'etcd = { enabled = true, heartbeat_interval = 500, election_timeout = 5000 }' 'firewall = {}'
+    write_inventory 100.64.0.0/10 'postgres = {}' 'haproxy = {}' 'firewall = {}'
     for n in 1 2 3; do add_node "node$n" "100.99.0.$n" "192.168.15.10$n" "site = \"dc$n\""; done
     cat >>cluster.toml <<END
 [tailscale]

@@ -52,7 +52,7 @@ repair_drift() {
     prints 2 10.90.0.77 hacluster drift-check
     apply
     is_converged
-    lab sh node2 'systemctl kill --signal=KILL hacluster-wireguard'
+    lab sh node2 'ip link delete wg-hacluster'
     eventually is_healthy
 }
 
