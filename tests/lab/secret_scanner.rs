@@ -26,6 +26,9 @@ pub struct SecretScanner {
     patterns: Mutex<SecretPatterns>,
     outputs: Mutex<Vec<(String, String)>>,
     leaks: Mutex<BTreeSet<String>>,
+    /// The command lines and environments without a secret in the last sample, with the number of patterns.
+    /// Searching them again would take much of the CPU time that the hosts need.
+    searched: Mutex<BTreeSet<(usize, Vec<u8>)>>,
     pub samples: AtomicUsize,
     pub journal_lines: AtomicUsize,
 }
@@ -91,10 +94,21 @@ impl SecretScanner {
     /// Searches the arguments and environment of every process once.
     fn scan_processes(&self, patterns: &SecretPatterns) {
         self.samples.fetch_add(1, Ordering::Relaxed);
+        let previous = std::mem::take(&mut *lock(&self.searched));
         for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
             for part in ["cmdline", "environ"] {
                 let Ok(bytes) = fs::read(process.path().join(part)) else { continue };
-                for name in patterns.find_in(&String::from_utf8_lossy(&bytes)) {
+                let text = (patterns.count(), bytes);
+                let is_clean = text.1.is_empty() || previous.contains(&text);
+                let found = if is_clean {
+                    BTreeSet::new()
+                } else {
+                    patterns.find_in(&String::from_utf8_lossy(&text.1))
+                };
+                if found.is_empty() {
+                    lock(&self.searched).insert(text);
+                }
+                for name in found {
                     let program = fs::read_to_string(process.path().join("comm")).unwrap_or_default();
                     self.record_leak(format!("{name} in {part} of a process ({})", program.trim()));
                 }
