@@ -70,7 +70,7 @@ rotate_keys() {
     local primary old new output
     primary=$(with_role primary) old=$(lab sh node1 wg show wg-hacluster private-key)
     hacluster secrets rotate wireguard-key_seed
-    output=$(hacluster --verbose apply --auto-approve 2>&1)
+    output=$(hacluster --verbose apply --auto-approve 2>&1) || { echo "$output" >&2 && false; }
     new=$(lab sh node1 wg show wg-hacluster private-key)
     [[ $old != "$new" && $output == *PublicKey* && $output != *"$old"* && $output != *"$new"* ]]
     eventually is_healthy
