@@ -88,6 +88,7 @@ fn check_first_apply(stage: &mut Stage, site: &Site) -> Result {
     operations::check(stage, site.database)?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
+    releases::check_pending_image(stage, site.repositories.rsplit(' ').next().unwrap_or_default())?;
     faults::wait_until_healthy(stage)
 }
 

@@ -21,11 +21,17 @@ pub(super) fn expect_failed_apply(stage: &mut Stage, causes: &[&str]) -> Result 
     Ok(())
 }
 
+/// Checks that a new image is a pending change, not drift. Run this without load, which slows probes too much on
+/// two cores.
+pub(super) fn check_pending_image(stage: &mut Stage, repository: &str) -> Result {
+    change_tag(stage, repository, "1.0", "1.1")?;
+    stage.expect(3, &["drift-check"])?;
+    change_tag(stage, repository, "1.1", "1.0")
+}
+
 /// Releases version 1.1, whose migration must run exactly once.
 pub(super) fn check_release(stage: &mut Stage, site: &Site, repository: &str) -> Result {
     change_tag(stage, repository, "1.0", "1.1")?;
-    // The new image is a pending change, not drift.
-    stage.expect(3, &["drift-check"])?;
     apply(stage)?;
     let migrations = site.count_events(stage, "kind = 'migration' and version = '1.1'")?;
     ensure!(migrations == 1, "the migration ran {migrations} times");
