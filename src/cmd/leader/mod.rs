@@ -205,10 +205,11 @@ fn switchover_request(
         return Err(unsafe_state_error(&format!("cannot switch over: {leader} is the only member")));
     };
     let command = format!("switchover {to} (from {leader})");
-    let done = format!("{to} is now the primary");
+    let role = if GroupId::PATRONI.is_read_only(&observed.view) { "standby leader" } else { "primary" };
+    let done = format!("{to} is now the {role}");
     let question = Some(format!(
         "Writes stop for about 1 s, and connections to {leader} are closed.\n\
-         Switch the primary of cluster {} from {leader} to {to}?",
+         Switch the {role} of cluster {} from {leader} to {to}?",
         workspace.name()
     ));
     let script = switchover_script(workspace, observed, leader, &switchover_between(member(leader), to));
