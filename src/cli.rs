@@ -25,6 +25,7 @@ mod patch;
 mod plan;
 mod psql;
 mod redis;
+mod rehearse;
 mod remote;
 mod restore;
 mod secrets;
@@ -58,6 +59,7 @@ pub use patch::PatchArgs;
 pub use plan::{ApplyArgs, DriftCheckArgs, DriftCommand, PlanArgs, TimerArgs};
 pub use psql::PsqlArgs;
 pub use redis::{RedisCommand, RedisPromoteArgs};
+pub use rehearse::{RehearseArgs, RehearseCommand, SandboxArgs};
 pub use remote::{ExecArgs, SshArgs};
 pub use restore::{BackupCommand, RestoreArgs};
 pub use secrets::SecretsCommand;
@@ -256,6 +258,7 @@ pub enum Command {
     Maintenance(MaintenanceCommand),
     Upgrade(UpgradeArgs),
     Drill(DrillArgs),
+    Rehearse(RehearseArgs),
     #[command(subcommand)]
     K3sSnapshot(K3sSnapshotCommand),
     #[command(subcommand)]

@@ -50,6 +50,7 @@ pub mod transport;
 pub mod exec;
 pub mod report;
 pub mod error;
+pub mod sandbox;
 pub mod cli;
 pub mod workspace;
 pub mod connection;

@@ -25,7 +25,7 @@ const OFFLINE: [(&str, &[&str]); 8] = [
 fn required_arguments(command: &str) -> &'static [&'static str] {
     match command {
         "hosts trust" | "node remove" | "node drain" | "ssh" => &["node1"],
-        "drill" => &["kill-leader"],
+        "drill" | "rehearse drill" => &["kill-leader"],
         "exec" => &["true"],
         "alerts silence" | "alerts unsilence" => &["NodeDown"],
         "restore" => &["latest"],

@@ -69,6 +69,13 @@ pub enum FaultSelection {
     All,
 }
 
+impl FaultSelection {
+    /// Returns the name used on the command line.
+    pub fn name(self) -> String {
+        self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    }
+}
+
 impl ValueEnum for FaultSelection {
     fn value_variants<'a>() -> &'a [Self] {
         static ALL: LazyLock<Vec<FaultSelection>> = LazyLock::new(|| {

@@ -7,7 +7,7 @@ use clap::Command;
 /// The heading and the commands of each group, in display order.
 const GROUPS: [(&str, &[&str]); 9] = [
     ("Set up", &["init", "adopt", "import", "validate", "fmt", "pin", "bundle"]),
-    ("Make changes", &["plan", "apply", "rollback", "upgrade", "destroy"]),
+    ("Make changes", &["plan", "rehearse", "apply", "rollback", "upgrade", "destroy"]),
     ("Monitor", &["status", "alerts", "drift-check", "logs", "history", "lock"]),
     (
         "Operate PostgreSQL",

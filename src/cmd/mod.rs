@@ -39,6 +39,7 @@ mod plan;
 mod psql;
 mod html_file;
 mod redis;
+mod rehearse;
 mod render;
 mod secrets;
 mod restore;
@@ -144,6 +145,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Reinit(args) => leader::reinit_command(ui, globals, args),
         Command::Maintenance(mode) => leader::run(ui, globals, leader::LeaderAction::Maintenance(*mode)),
         Command::Drill(args) => drill::run(ui, globals, args),
+        Command::Rehearse(args) => rehearse::run(ui, globals, args),
         Command::K3sSnapshot(command) => k3s_snapshot::run(ui, globals, command),
         Command::Redis(command) => redis::run(ui, globals, command),
         Command::Exec(args) => exec::run(ui, globals, args),

@@ -54,7 +54,7 @@ pub use identity::Keyring;
 pub use key_scan::{scan_host_keys, verify_host_key};
 pub use missing_privilege::MissingPrivilege;
 pub use offered_key::OfferedKey;
-pub use output::{LineCallback, OUTPUT_LIMIT, Output};
+pub use output::{DataCallback, LineCallback, OUTPUT_LIMIT, Output};
 pub use pin::pin_host_key;
 pub use probe::{ProbeOutput, ProbeScript, Prober, WriteProtection};
 pub use russh::keys::PublicKey;
@@ -103,6 +103,21 @@ impl Connection {
         on_line: Option<LineCallback<'_>>,
     ) -> Result<Output, TransportError> {
         self.execute(script, StdinMode::Empty, limit, on_line).await
+    }
+
+    /// Like [`Self::run`], but passes standard output to `on_data`. Over SSH, its size is unlimited.
+    pub async fn stream(
+        &self,
+        script: &str,
+        limit: Duration,
+        on_data: DataCallback<'_>,
+    ) -> Result<Output, TransportError> {
+        if let Self::Ssh(session) = self {
+            return session.stream(script, limit, on_data).await;
+        }
+        let mut output = self.run(script, limit, None).await?;
+        on_data(&std::mem::take(&mut output.stdout));
+        Ok(output)
     }
 
     /// Starts a long-running script whose standard input stays open for the caller to write to.

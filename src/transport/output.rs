@@ -57,6 +57,9 @@ pub(super) trait OutputSink: Send {
     fn stderr(&mut self, bytes: &[u8]) -> Result<(), OutputOverflow>;
 }
 
+/// A function that receives standard output in pieces of any size.
+pub type DataCallback<'a> = &'a mut (dyn FnMut(&[u8]) + Send);
+
 /// The error that a sink returns when a stream exceeds its limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct OutputOverflow {
@@ -105,6 +108,7 @@ pub(super) struct OutputCollector<'a> {
     has_started: bool,
     lines: LineSplitter,
     on_line: Option<LineCallback<'a>>,
+    on_data: Option<DataCallback<'a>>,
     limit: usize,
 }
 
@@ -115,8 +119,14 @@ impl<'a> OutputCollector<'a> {
             has_started: false,
             lines: LineSplitter::default(),
             on_line,
+            on_data: None,
             limit: OUTPUT_LIMIT,
         }
+    }
+
+    /// Returns a collector that passes standard output to `on_data` instead of keeping it.
+    pub(super) fn streaming(on_data: DataCallback<'a>) -> Self {
+        Self { on_data: Some(on_data), ..Self::new(None) }
     }
 
     /// Returns the offset just past the [`READY`] line, if that line ends within the last `new_len`
@@ -151,6 +161,10 @@ impl OutputSink for OutputCollector<'_> {
         }
         if let Some(on_line) = self.on_line.as_mut() {
             self.lines.feed(&self.output.stdout[from..], on_line);
+        }
+        if let Some(on_data) = self.on_data.as_mut() {
+            on_data(&self.output.stdout);
+            self.output.stdout.clear();
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use super::error::TransportError;
 use super::handshake::HostKeyGuard;
 use super::held_process::{HeldProcess, PumpChannels};
 use super::missing_privilege::MissingPrivilege;
-use super::output::{LineCallback, Output, OutputCollector};
+use super::output::{DataCallback, LineCallback, Output, OutputCollector};
 use super::sudo;
 use super::target::SshTarget;
 
@@ -100,7 +100,17 @@ impl SshSession {
     ) -> Result<Output, TransportError> {
         let (command, payload) = self.prepare(script, stdin).await?;
         debug!(node = %self.inner.target.name, bytes = script.len(), ?limit, "running a script");
-        self.exec(command, payload, stdin, limit, on_line).await
+        self.exec(command, payload, stdin, limit, OutputCollector::new(on_line)).await
+    }
+
+    pub(super) async fn stream(
+        &self,
+        script: &str,
+        limit: Duration,
+        on_data: DataCallback<'_>,
+    ) -> Result<Output, TransportError> {
+        let (command, payload) = self.prepare(script, StdinMode::Empty).await?;
+        self.exec(command, payload, StdinMode::Empty, limit, OutputCollector::streaming(on_data)).await
     }
 
     /// Returns the command that runs `script` as root, and the bytes to send to that command.
@@ -127,12 +137,14 @@ impl SshSession {
             return Err(sudo::no_root_error(node, user, MissingPrivilege::WrongPassword));
         }
         let (test, limit) = (bootstrap::PASSWORDLESS_TEST.to_owned(), *connect_timeout + PAM_DELAY);
-        let without_password = self.exec(test, Vec::new(), StdinMode::Empty, limit, None).await;
+        let without_password =
+            self.exec(test, Vec::new(), StdinMode::Empty, limit, OutputCollector::new(None)).await;
         if !lacks(&without_password, MissingPrivilege::PasswordRequired) {
             return without_password.map(|_| Elevation::Sudo);
         }
         let command = bootstrap::PASSWORD_TEST.to_owned();
-        let with_password = self.exec(command, password.line(), StdinMode::Empty, limit, None).await;
+        let with_password =
+            self.exec(command, password.line(), StdinMode::Empty, limit, OutputCollector::new(None)).await;
         if lacks(&with_password, MissingPrivilege::WrongPassword) {
             password.record_rejection(node);
         }
@@ -145,7 +157,7 @@ impl SshSession {
         payload: Vec<u8>,
         stdin: StdinMode,
         limit: Duration,
-        on_line: Option<LineCallback<'_>>,
+        mut sink: OutputCollector<'_>,
     ) -> Result<Output, TransportError> {
         let SshTarget { name: node, user, .. } = &self.inner.target;
         let lease = self.inner.lease_channel().await?;
@@ -153,7 +165,6 @@ impl SshSession {
         // Sending cannot fail because the receiver is still in scope.
         let _ = input.send(payload);
         let keep_open = (stdin == StdinMode::Watched).then_some(input);
-        let mut sink = OutputCollector::new(on_line);
         let end = timeout(limit, run_command(lease, command, receiver, &mut sink)).await;
         drop(keep_open);
         let Ok(end) = end else {

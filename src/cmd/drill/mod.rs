@@ -146,7 +146,7 @@ async fn inject_fault(
 
 /// Returns the error for a cluster that is not writable before the fault, with the last write error
 /// as a hint.
-fn not_writable_error(listener: &Listener) -> Failure {
+pub(super) fn not_writable_error(listener: &Listener) -> Failure {
     let lines = listener.lines();
     let mut errors = lines.iter().rev();
     let why = errors.find_map(|entry| Some(format!("{}: {}", entry.host, entry.line.strip_prefix("E ")?)));
@@ -155,7 +155,7 @@ fn not_writable_error(listener: &Listener) -> Failure {
 }
 
 /// Waits up to `within` seconds for the cluster to be stably healthy, and returns whether it is.
-async fn wait_until_stable(listener: &Listener, within: f64) -> bool {
+pub(super) async fn wait_until_stable(listener: &Listener, within: f64) -> bool {
     let deadline = listener.elapsed_seconds() + within;
     while listener.elapsed_seconds() < deadline {
         sleep(Duration::from_secs(1)).await;
@@ -168,7 +168,7 @@ async fn wait_until_stable(listener: &Listener, within: f64) -> bool {
 }
 
 /// Returns the sequence numbers of the drill's test rows that exist on the current primary.
-async fn surviving_rows(ui: &Ui, workspace: &Workspace) -> Result<HashSet<u64>, Failure> {
+pub(super) async fn surviving_rows(ui: &Ui, workspace: &Workspace) -> Result<HashSet<u64>, Failure> {
     let (reached, observed) =
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);

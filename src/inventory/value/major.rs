@@ -16,7 +16,7 @@ const SUPPORTED: RangeInclusive<u32> = 14..=18;
 const DEFAULT_VERSION: u32 = 17;
 
 /// A major version of `PostgreSQL`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(transparent)]
 pub struct Major(u32);
 

@@ -86,6 +86,7 @@ mod rebuilt;
 mod recovery;
 mod redis_standby;
 mod regions;
+mod rehearsal;
 mod rejoin;
 mod releases;
 mod reset;
@@ -206,6 +207,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     sites::DRILLS,
     redis_standby::DRILLS,
     regions::DRILLS,
+    rehearsal::DRILLS,
     backup_copies::DRILLS,
     vendor_repository::DRILLS,
     geodns::DRILLS,

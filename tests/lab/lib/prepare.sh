@@ -2,9 +2,6 @@
 # that signs the Debian release of the hosts.
 # shellcheck shell=bash
 
-KNOWN_SUITES=(trixie bookworm)
-SUITE=${HACLUSTER_LAB_OS:-trixie}
-KEYRING=/usr/share/keyrings/debian-archive-keyring.gpg
 MACHINE_PACKAGES=(
     systemd-container mmdebstrap dpkg-dev debian-archive-keyring gpg gpgv
     iproute2 util-linux procps openssh-client nftables iptables arping iputils-ping tcpdump curl jq

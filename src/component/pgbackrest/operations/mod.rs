@@ -5,6 +5,7 @@
 //! `switch` makes the recovered copy the live one.
 
 pub(crate) mod members;
+pub(crate) mod newest_backup;
 pub(crate) mod placement;
 pub(crate) mod recovery_agent;
 pub(crate) mod resolve;

@@ -29,7 +29,8 @@ pub const DRILLS: &[Drill] = &[
 fn three_sites(stage: &mut Stage) -> Result<String> {
     stage.add_hosts(&["node4", "node5", "witness"])?;
     let example = include_str!("../../../../inventories/three-sites.toml");
-    let (start, end) = example.find("\n[etcd]").zip(example.find("\n[pgcat]")).ok_or("the example lacks a table")?;
+    let (start, end) =
+        example.find("\n[etcd]").zip(example.find("\n[pgcat]")).ok_or("the example lacks a table")?;
     write_inventory(stage, &[include_str!("sites.toml"), &example[start..end]].concat())?;
     stage.lab.run(seconds(1200), &["hashicorp", &stage.workdir.path("").to_string_lossy()])?;
     stage.lab.run(seconds(600), &["packages", "docker-registry", "apache2-utils"])?;

@@ -88,7 +88,7 @@ exec_host() {
     cd /
     close_inherited
     exec env -i PATH="$PATH" LC_ALL=C.UTF-8 SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=$version \
-        setsid nsenter --net="/run/netns/$NS" "$LAB/lib/keep-running" "$cgroup" \
+        setsid nsenter --net="/run/netns/$NS" "$SANDBOX/keep-running" "$cgroup" \
         systemd-nspawn --quiet --directory="$(root_of "$1")" --boot --machine="$1" \
         --register=no --keep-unit --settings=no --network-bridge=br0 \
         --resolv-conf=off --timezone=off --link-journal=no --console=read-only \

@@ -15,8 +15,8 @@ make_carrier() {
     dir=$(containers_of "$1")
     [[ -d /sys/fs/cgroup/memory ]] || die "hosts carry containers only where this machine has control groups of version 1"
     mkdir -p "$dir"/{docker,kubelet,rancher/k3s/agent/etc/containerd/config-v3.toml.d}
-    install -m 0755 "$LAB/lib/carry-containers" "$root/usr/local/sbin/"
-    install -m 0644 "$LAB/lib/carry-containers.service" "$root/etc/systemd/system/"
+    install -m 0755 "$SANDBOX/carry-containers" "$root/usr/local/sbin/"
+    install -m 0644 "$SANDBOX/carry-containers.service" "$root/etc/systemd/system/"
     systemctl --root="$root" --quiet enable carry-containers.service
     # containerd lowers the OOM score of some processes, which the machine may not permit.
     printf '[plugins."io.containerd.cri.v1.runtime"]\nrestrict_oom_score_adj = true\n' \

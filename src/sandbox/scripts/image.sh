@@ -10,13 +10,6 @@ IMAGE_MASKED=(
     systemd-resolved.service systemd-timesyncd.service
 )
 
-# Prints the image's packages. A name followed by [release] applies only to that Debian release.
-image_packages() {
-    sed -e 's/#.*//' -e "s/\[$SUITE\]//" -e '/\[/d' -e 's/[[:space:]]//g' -e '/^$/d' "$LAB/packages"
-    # shellcheck disable=SC2086 # a list of names
-    [[ ! ${HACLUSTER_LAB_PACKAGES:-} ]] || printf '%s\n' $HACLUSTER_LAB_PACKAGES
-}
-
 image_recipe() {
     say "$SUITE $IMAGE_BASE ${IMAGE_MASKED[*]}"
     image_packages

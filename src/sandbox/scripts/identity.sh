@@ -41,15 +41,14 @@ write_host_key() {
 write_identity() {
     local host=$1 root
     root=$(root_of "$host")
-    say "$host" >"$root/etc/hostname"
+    host_name "$host" >"$root/etc/hostname"
     # Write /etc/hosts as Debian's installer does. hacluster adds the other nodes itself.
-    printf '127.0.0.1\tlocalhost\n127.0.1.1\t%s\n::1\tlocalhost ip6-localhost ip6-loopback\n' "$host" >"$root/etc/hosts"
+    printf '127.0.0.1\tlocalhost\n127.0.1.1\t%s\n::1\tlocalhost ip6-localhost ip6-loopback\n' "$(host_name "$host")" >"$root/etc/hosts"
     cat >"$root/etc/systemd/network/10-host0.network" <<EOF
 [Match]
 Name=host0
 [Network]
-Address=${ADDRESS[$host]}/24
-Gateway=$GATEWAY
+$(host_network "$host")
 LinkLocalAddressing=no
 IPv6AcceptRA=no
 EOF

@@ -16,7 +16,7 @@ ensure_network() {
     inside ip -batch - <<EOF
 link set lo up
 link add br0 address 02:00:c0:a8:0f:01 type bridge stp_state 0 forward_delay 0
-address add $GATEWAY/24 dev br0
+$(printf 'address add %s dev br0\n' "${GATEWAYS[@]}")
 link set br0 up
 EOF
 }

@@ -1,0 +1,21 @@
+//! The file names and settings that both processes of a rehearsal use.
+
+use crate::error::{Failure, Reason};
+use crate::workspace::Workspace;
+
+/// The inventory of the copy. Its name differs from the user's, because its line numbers do.
+pub(super) const INVENTORY: &str = "rehearsal.toml";
+/// The inventory with the pending change, which exists only if there is such a change.
+pub(super) const PENDING_INVENTORY: &str = "pending.toml";
+
+pub(super) fn text_setting<'w>(workspace: &'w Workspace, path: &str) -> Option<&'w str> {
+    workspace.inventory.setting(path)?.as_str()
+}
+
+pub(super) fn passphrase_name(workspace: &Workspace) -> Option<&str> {
+    text_setting(workspace, "backup.cipher")?.strip_prefix("secret://")
+}
+
+pub(super) fn local_error(cause: impl std::fmt::Display) -> Failure {
+    Failure::new(Reason::Internal, format!("cannot run the rehearsal: {cause}"))
+}

@@ -1,0 +1,146 @@
+//! Copies the newest backup and its WAL to this machine. The repository is only read, and the files stay
+//! encrypted.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Component, Path};
+use std::time::Duration;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::connection::connect;
+use crate::error::{Failure, Reason};
+use crate::report::Reporter;
+use crate::shell::quote;
+use crate::transport::Connection;
+use crate::workspace::Workspace;
+
+const PARALLEL_FILES: usize = 4;
+const FILE_TIMEOUT: Duration = Duration::from_hours(1);
+/// The length of the timeline at the start of a WAL file name.
+const TIMELINE_DIGITS: usize = 8;
+
+/// Copies the backup into `directory`, in the layout of a repository, and returns its label.
+pub(crate) async fn download(
+    workspace: &Workspace,
+    hosts: &[&str],
+    directory: &Path,
+) -> Result<String, Failure> {
+    let reached = connect::connect_hosts(workspace, hosts, &Reporter::Silent).await?;
+    let keeper = workspace.inventory.setting("backup.host").and_then(|host| reached.ok.get(host.as_str()?));
+    let link = keeper.or(reached.ok.values().next()).ok_or_else(|| {
+        Failure::new(Reason::Unreachable, "no node with access to the backup repository is reachable")
+            .hint("check the nodes with `hacluster status`")
+    })?;
+    let repository = Repository { link, stanza: workspace.name() };
+    let (label, files) = repository.newest_files().await?;
+    let copies = stream::iter(&files).map(|path| repository.copy(path, directory));
+    copies.buffer_unordered(PARALLEL_FILES).try_collect::<()>().await?;
+    Ok(label)
+}
+
+struct Repository<'a> {
+    link: &'a Connection,
+    stanza: &'a str,
+}
+
+impl Repository<'_> {
+    /// Returns the label of the newest backup, and the files that a recovery from it requires.
+    async fn newest_files(&self) -> Result<(String, Vec<String>), Failure> {
+        let (stanza, info) = (self.stanza, self.query::<Value>("info").await?);
+        let newest = info[0]["backup"].as_array().and_then(|all| all.last()).unwrap_or(&Value::Null);
+        let Some((label, first_wal)) = newest["label"].as_str().zip(newest["archive"]["start"].as_str())
+        else {
+            let status = info[0]["status"]["message"].as_str().unwrap_or("no backup");
+            return Err(copy_error(status).hint("check the repository with `hacluster backup list`"));
+        };
+        let mut files =
+            vec![format!("backup/{stanza}/backup.info"), format!("archive/{stanza}/archive.info")];
+        let references = newest["reference"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        for label in references.chain([label]) {
+            files.extend(self.list(&format!("backup/{stanza}/{label}")).await?);
+        }
+        let archives = info[0]["archive"].as_array().into_iter().flatten();
+        let archives = archives.filter(|archive| archive["database"] == newest["database"]);
+        for id in archives.filter_map(|archive| archive["id"].as_str()) {
+            let wal = self.list(&format!("archive/{stanza}/{id}")).await?;
+            files.extend(wal.into_iter().filter(|path| is_required_wal(path, first_wal)));
+        }
+        Ok((label.to_owned(), files))
+    }
+
+    async fn list(&self, directory: &str) -> Result<Vec<String>, Failure> {
+        let entries: BTreeMap<String, Value> =
+            self.query(&format!("repo-ls --recurse {}", quote(directory))).await?;
+        let files = entries.iter().filter(|(_, entry)| entry["type"] == "file");
+        Ok(files.map(|(name, _)| format!("{directory}/{name}")).collect())
+    }
+
+    async fn query<T: DeserializeOwned>(&self, command: &str) -> Result<T, Failure> {
+        let mut json = Vec::new();
+        self.read(&format!("--output=json {command}"), &mut json).await?;
+        serde_json::from_slice(&json).map_err(copy_error)
+    }
+
+    async fn copy(&self, path: &str, directory: &Path) -> Result<(), Failure> {
+        if !Path::new(path).components().all(|part| matches!(part, Component::Normal(_))) {
+            return Err(copy_error(format!("the repository lists the invalid path {path:?}")));
+        }
+        let copy = directory.join(path);
+        let file = fs::create_dir_all(copy.with_file_name("")).and_then(|()| File::create(&copy));
+        self.read(&format!("repo-get --raw {}", quote(path)), &mut file.map_err(copy_error)?).await
+    }
+
+    /// Runs a read-only command of pgBackRest, and writes its output to `destination`.
+    async fn read(&self, command: &str, destination: &mut (impl Write + Send)) -> Result<(), Failure> {
+        let options =
+            format!("--stanza={} --log-level-console=off --log-level-stderr=error", quote(self.stanza));
+        // Unlike runuser, setpriv does not log a session for every file.
+        let script = format!(
+            "cd / && exec setpriv --reuid=postgres --regid=postgres --init-groups --reset-env pgbackrest {options} {command}"
+        );
+        let mut written: io::Result<()> = Ok(());
+        let mut write = |bytes: &[u8]| {
+            if written.is_ok() {
+                written = destination.write_all(bytes);
+            }
+        };
+        let output = self.link.stream(&script, FILE_TIMEOUT, &mut write).await.map_err(copy_error)?;
+        written.map_err(copy_error)?;
+        if output.success() { Ok(()) } else { Err(copy_error(output.redacted_error_text())) }
+    }
+}
+
+fn copy_error(cause: impl std::fmt::Display) -> Failure {
+    Failure::new(Reason::Host, format!("cannot copy the newest backup: {cause}"))
+}
+
+/// Returns whether an archived file is a timeline history, or complete WAL from `first_wal` onwards.
+fn is_required_wal(path: &str, first_wal: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    match name.rsplit('.').next() {
+        Some("history") => true,
+        Some("tmp") => false,
+        _ => name.get(TIMELINE_DIGITS..) >= first_wal.get(TIMELINE_DIGITS..),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_wal_since_the_backup_is_copied() {
+        for (name, is_required) in [
+            ("00000002.history", true),
+            ("0000000200000001/000000020000000100000004-ab.zst", false),
+            ("0000000200000001/000000020000000100000005-ab.zst", true),
+            ("0000000300000002/000000030000000200000000-ab.zst", true),
+            ("0000000300000002/000000030000000200000001-ab.zst.pgbackrest.tmp", false),
+        ] {
+            let path = format!("archive/shop/17-1/{name}");
+            assert_eq!(super::is_required_wal(&path, "000000020000000100000005"), is_required, "{name}");
+        }
+    }
+}
