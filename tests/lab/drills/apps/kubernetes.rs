@@ -42,6 +42,15 @@ fn run_guide_commands(stage: &mut Stage) -> Result {
     page.finish().map(drop)
 }
 
+fn check_spreading(stage: &Stage) -> Result {
+    let zones = "kubectl get nodes -o 'jsonpath={.items[*].metadata.labels.topology\\.kubernetes\\.io/zone}'";
+    let zones = stage.lab.sh("node1", zones)?;
+    ensure!(zones.trim() == NODES.join(" "), "the zones are {zones}");
+    let pods = stage.lab.sh("node1", "kubectl -n app get pods -l app=app -o wide | grep Running")?;
+    ensure!(NODES.iter().all(|node| pods.contains(node)), "a node has no pod:\n{pods}");
+    Ok(())
+}
+
 fn check_rollback(stage: &mut Stage) -> Result {
     stage.workdir.edit("[app]\n", "[app]\nstart_timeout = 40\n")?;
     change_tag(stage, "api", "1.1", "crashing")?;
@@ -74,6 +83,7 @@ pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     })?;
     site.wait_for_page(stage, "/", "1.1")?;
     apply(stage)?;
+    check_spreading(stage)?;
     let recovery = faults::cut_all_power(stage, site)?;
     stage.expect_converged()?;
     Ok(format!("applied in {took} s; 0 of {requests} requests failed in releases; power cut: {recovery} s"))
