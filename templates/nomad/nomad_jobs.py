@@ -129,8 +129,14 @@ def plan(name: str) -> None:
 
 def is_deployed(job: Json) -> bool:
     """Returns whether this version of the job is healthy or has finished. Fails if the version has failed."""
-    deployment = get(f"job/{job['ID']}/deployment") or {}
-    if (deployment.get("JobCreateIndex"), deployment.get("JobVersion")) == (job["CreateIndex"], job["Version"]):
+    # The latest deployment can already be the automatic rollback of this one.
+    deployments = [
+        one
+        for one in get(f"job/{job['ID']}/deployments") or []
+        if (one["JobCreateIndex"], one["JobVersion"]) == (job["CreateIndex"], job["Version"])
+    ]
+    if deployments:
+        deployment = max(deployments, key=lambda one: one["CreateIndex"])
         if deployment["Status"] in ("failed", "cancelled"):
             raise Failure(f"the deployment of {job['ID']} failed: {deployment['StatusDescription']}")
         return bool(deployment["Status"] == "successful")

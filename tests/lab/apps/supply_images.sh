@@ -8,7 +8,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -su
     -addext subjectAltName=IP:192.168.15.50 -keyout registry.key -out registry.crt 2>/dev/null
 cat registry.crt registry.key | lab sh nas 'cat >/etc/lab-registry.pem'
 lab sh nas 'cat >/etc/lab-registry-ca.crt' <registry.crt
-lab sh nas 'cat >/opt/app.sh' <"$here/app.sh"
+for script in app.sh coolify.sh; do lab sh nas "cat >/opt/$script" <"$here/$script"; done
 for script in ../private_registry.sh push_images.sh; do
     lab sh nas "PASSWORD=$password REPOSITORIES=web; $(<"$here/$script")" >/dev/null
 done

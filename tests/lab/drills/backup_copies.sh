@@ -77,5 +77,5 @@ restore_from_copy() {
 }
 
 (($#)) || set -- install retention source_lost restore_from_copy
-for step; do "$step"; done
+run_phases "$@"
 echo "passed: $*"

@@ -12,6 +12,7 @@ nomad_api() { lab sh node1 "nomad operator api /v1/$1 </dev/null"; }
 leader() { nomad_api operator/raft/configuration | jq -r '.Servers[] | select(.Leader).Node | split(".")[0]'; }
 running_nodes() { nomad_api "job/$1/allocations" | jq -r '.[] | select(.ClientStatus == "running").NodeName'; }
 page() { curl -qfsS -m 5 "http://${ADDRESS[$1]}:20080/${2-}"; }
+logged() { "$@" 2>&1 | tee output.log; }
 set_tag() { sed -i "s|/web:[^\"]*\"|/web:$1\"|" "${2:-cluster.toml}"; }
 
 # serves VERSION: succeeds if two nodes serve this version of the application.
@@ -81,7 +82,8 @@ releases() {
     prints 1 'already exists' apply
     serves 1.1
     set_tag crashing
-    prints 1 'cannot parse the configuration' apply
+    prints 1 'cannot parse the configuration' logged apply
+    grep -q 'the deployment of app-web failed' output.log
     serves 1.1
     set_tag 1.1
     set_tag crashing templates/report.nomad.hcl

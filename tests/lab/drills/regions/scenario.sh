@@ -257,8 +257,5 @@ switch_with_node_down() {
     is_healthy eu us
 }
 
-for step; do
-    echo "== $step"
-    "$step"
-done
+run_phases "$@"
 cat results 2>/dev/null || :
