@@ -83,9 +83,14 @@ impl HostLossReport<'_> {
             [placement.component.clone(), outcome_for(&placement.component, self.service_outcome(placement))]
         };
         let FaultsReport { components, services, .. } = self.faults;
-        let has_no_quorum =
-            |service: &&ServicePlacement| components.iter().all(|losses| losses.component != service.component);
-        components.iter().map(quorum_row).chain(services.iter().filter(has_no_quorum).map(service_row)).collect()
+        let has_no_quorum = |service: &&ServicePlacement| {
+            components.iter().all(|losses| losses.component != service.component)
+        };
+        components
+            .iter()
+            .map(quorum_row)
+            .chain(services.iter().filter(has_no_quorum).map(service_row))
+            .collect()
     }
 
     pub fn json(&self) -> Vec<Value> {

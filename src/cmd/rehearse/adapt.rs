@@ -90,7 +90,7 @@ fn replace_omitted_roles(key: &str, value: &mut Value, hosts: &[Host]) {
     };
     match value {
         Value::Table(table) => {
-            table.iter_mut().for_each(|(key, value)| replace_omitted_roles(key, value, hosts))
+            table.iter_mut().for_each(|(key, value)| replace_omitted_roles(key, value, hosts));
         }
         Value::Array(list) => {
             *list = list.drain(..).flat_map(replace).collect();

@@ -73,22 +73,6 @@ impl Staging {
             .map_err(local_error)
     }
 
-    /// Generates new secrets. The backup passphrase is the only real one that the copy receives.
-    pub(super) fn add_secrets(
-        &self,
-        workspaces: [&Workspace; 2],
-        passphrase: Option<Secret>,
-    ) -> Result<(), Failure> {
-        let mut secrets = Secrets::generate(workspaces[0].name(), now())?;
-        if let Some((name, value)) = passphrase_name(workspaces[1]).zip(passphrase) {
-            secrets = secrets.set(name, value);
-        }
-        let given: Vec<_> =
-            workspaces.iter().flat_map(|workspace| workspace.inventory.secrets_given()).collect();
-        let given: Vec<&str> = given.iter().map(|secret| secret.name.as_str()).collect();
-        Ok(workspaces[0].store.create(&secrets.with_generated(&given))?)
-    }
-
     /// Returns a sandbox with the nodes and the packages of both workspaces.
     pub(super) fn describe_sandbox(
         &self,
@@ -124,6 +108,17 @@ impl Drop for Staging {
         // If this fails, the next rehearsal tries again and reports the error.
         let _ = fs::remove_dir_all(&self.path);
     }
+}
+
+/// Generates new secrets. The backup passphrase is the only real one that the copy receives.
+pub(super) fn add_secrets(workspaces: [&Workspace; 2], passphrase: Option<Secret>) -> Result<(), Failure> {
+    let mut secrets = Secrets::generate(workspaces[0].name(), now())?;
+    if let Some((name, value)) = passphrase_name(workspaces[1]).zip(passphrase) {
+        secrets = secrets.set(name, value);
+    }
+    let given: Vec<_> = workspaces.iter().flat_map(|workspace| workspace.inventory.secrets_given()).collect();
+    let given: Vec<&str> = given.iter().map(|secret| secret.name.as_str()).collect();
+    Ok(workspaces[0].store.create(&secrets.with_generated(&given))?)
 }
 
 fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {

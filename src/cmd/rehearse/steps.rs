@@ -100,7 +100,7 @@ impl Rehearsal<'_> {
 
     /// Runs the command that is being rehearsed, with its usual output.
     async fn show(&self, arguments: &[&str]) -> Result<bool, Failure> {
-        self.ui.note(&format!("\nRehearsing `hacluster {}`.", arguments[0]));
+        self.ui.note(&format!("\nRehearsing `{}`.", arguments[0]));
         let flags = [
             ("--json", self.ui.is_json()),
             ("--quiet", self.ui.is_quiet()),

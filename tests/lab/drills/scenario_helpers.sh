@@ -16,9 +16,9 @@ prints() {
 
 is_converged() { prints 0 'No changes' hacluster plan --detailed-exitcode; }
 
-# eventually COMMAND...: retries the command for two minutes.
+# eventually COMMAND...: retries the command for two minutes, times HACLUSTER_LAB_SLOWER.
 eventually() {
-    local deadline=$((SECONDS + 120))
+    local deadline=$((SECONDS + 120 * ${HACLUSTER_LAB_SLOWER:-1}))
     until "$@" 2>/dev/null; do
         ((SECONDS < deadline)) || { "$@"; return; }
         sleep 1

@@ -211,6 +211,7 @@ region_rebuilt() {
     sed -i 's/^initial_role .*/initial_role = "standby"/' region-eu.toml
     apply_in eu
     expect_roles us eu
+    measured "the rebuilt region has all $(wc -l <acknowledged) rows"
 }
 
 demote_and_resume() {

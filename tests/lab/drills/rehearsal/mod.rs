@@ -27,7 +27,7 @@ pub const DRILLS: &[Drill] = &[
     REHEARSAL,
     Drill {
         name: "rehearsal-upgrade",
-        expected: "a rehearsed major upgrade loses no row",
+        expected: "Ctrl-C removes the copy, and a user who is not root rehearses a major upgrade",
         run: upgrade,
         ..REHEARSAL
     },
@@ -39,7 +39,7 @@ fn upgrade(stage: &mut Stage) -> Result<String> {
     write_inventory(stage, "cluster.toml", "version = 17\npackages = \"pgdg\"")?;
     let source = format!("deb {} bookworm main", stage.lab.control(&["mirror"])?.stdout.trim());
     download_packages(stage, &["--from", "old.toml", "--apt-source", &source])?;
-    run(stage, "upgrade")
+    run(stage, "interrupted upgrade")
 }
 
 fn write_inventory(stage: &Stage, file: &str, version: &str) -> Result {

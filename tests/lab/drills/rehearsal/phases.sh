@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # Rehearses next to a real cluster that has the same addresses. The arguments select phases.
+here=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=../scenario_helpers.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../scenario_helpers.sh"
+. "$here/../scenario_helpers.sh"
 
 sql() { hacluster psql -- -XAtqc "$1"; }
 
@@ -11,6 +12,10 @@ rehearse() {
     hacluster rehearse "${@:2}" >rehearsal.log 2>&1 || status=$?
     tail -n 40 rehearsal.log >&2
     ((status == $1))
+    is_cleaned_up
+}
+
+is_cleaned_up() {
     [[ ! -e /run/netns/hacluster-rehearsal && ! -e /var/cache/hacluster-rehearsal/run && -z $(find state -name rehearsal) ]]
 }
 
@@ -80,10 +85,24 @@ fault() {
     grep '^Write downtime' rehearsal.log
 }
 
+# Sends Ctrl-C's signal to the process group while the copy is being installed.
+interrupted() {
+    local status=0
+    set -m
+    hacluster rehearse upgrade --from old.toml >rehearsal.log 2>&1 &
+    set +m
+    eventually grep -q 'Install the temporary copy' rehearsal.log
+    kill -INT -- -$!
+    wait $! || status=$?
+    ((status == 130))
+    is_cleaned_up
+}
+
 upgrade() {
-    rehearse 0 upgrade --from old.toml
-    grep -q '^0 of [1-9][0-9]* acknowledged rows lost' rehearsal.log
-    grep '^Write downtime' rehearsal.log
+    unshare --mount bash "$here/unprivileged.sh" --json rehearse upgrade --from old.toml | tee rehearsal.json >&2
+    is_cleaned_up
+    jq -er 'select(.type == "rehearsal_impact" and .acknowledged > 0 and .lost == 0)
+        | "no writes for \(.downtime_seconds | round) s, and 0 of \(.acknowledged) rows lost"' rehearsal.json
 }
 
 run_phases "$@"

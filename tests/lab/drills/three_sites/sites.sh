@@ -12,7 +12,7 @@ other_sites() { seq 3 | grep -vx "$1"; }
 admin_sql() { lab sh "node$1" "runuser -u postgres -- psql -XAt proposals -c \"$2\""; }
 # sql SITE PORT_NAME STATEMENT: uses the site's local endpoint.
 sql() { lab sh "${apps[$1]}" "timeout 15 psql -XAtq '$(cat "$2.url")' -c \"$3\""; }
-primary_site() { sql "${1:-1}" write 'select right(host(inet_server_addr()), 1)'; }
+primary_site() { sql 1 write 'select right(host(inet_server_addr()), 1)'; }
 is_healthy() { prints 0 'sites: healthy' hacluster status; }
 predicts() { prints 0 "$2" hacluster explain faults --without "$1"; }
 serves() { lab sh "${apps[$1]}" "curl -qsf -m 10 http://\$(hostname -I | grep -o '10\.90\.0\.[0-9]*'):20080/$2"; }
