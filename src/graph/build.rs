@@ -251,7 +251,7 @@ impl<'a> GraphBuilder<'a> {
 }
 
 const NEEDS: &str = "declared with `needs`";
-const AFTER: &str = "declared with `after`";
+pub(crate) const AFTER: &str = "declared with `after`";
 const AFTER_ALL: &str = "declared with `after_all`";
 const NOTIFY: &str = "declared with `notify`";
 

@@ -25,6 +25,7 @@ use petgraph::algo::{tarjan_scc, toposort};
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef as _, Walker as _};
 
+pub(crate) use build::AFTER;
 pub use component::ComponentSummary;
 
 use crate::expand::Resource;

@@ -20,9 +20,10 @@ use petgraph::graph::NodeIndex;
 use super::event::Outcome;
 use crate::expand::Resource;
 use crate::facts::View;
-use crate::graph::{Edge, Graph, GraphNode};
+use crate::graph::{AFTER, Edge, Graph, GraphNode};
 use crate::group::GroupId;
 use crate::plan::Assessment;
+use crate::playbook::Once;
 use crate::resource::{Change, Kind};
 use task::{NodeState, Parallelism, Task, Work};
 
@@ -135,7 +136,7 @@ impl<'a> Schedule<'a> {
     /// Returns whether the state of the dependency `from` lets the graph node `to` proceed. A hard
     /// dependency must have succeeded, whereas a soft dependency only has to have ended.
     pub(super) fn is_satisfied(&self, from: NodeIndex, edge: Edge, to: NodeIndex) -> bool {
-        let soft = edge.is_soft || self.is_order_only(from, to);
+        let soft = self.is_order_only(from, edge, to);
         if soft { self.state(from).has_ended() } else { self.state(from).has_succeeded() }
     }
 
@@ -143,8 +144,23 @@ impl<'a> Schedule<'a> {
     ///
     /// A resource without changes does not block removals on its host. An unselected resource
     /// blocks nothing, because the planner has already excluded the resources that depend on it.
-    fn is_order_only(&self, from: NodeIndex, to: NodeIndex) -> bool {
-        self.is_unselected(from) || (self.graph.is_order_only(to) && self.needs_no_work(from))
+    fn is_order_only(&self, from: NodeIndex, edge: Edge, to: NodeIndex) -> bool {
+        edge.is_soft
+            || self.is_unselected(from)
+            || (self.graph.is_order_only(to) && self.needs_no_work(from))
+            || (self.is_deferred_elsewhere(from, to) && edge.why == AFTER)
+    }
+
+    /// Returns whether `to` can run on any host, and `from` is deferred on a host other than the chosen one.
+    fn is_deferred_elsewhere(&self, from: NodeIndex, to: NodeIndex) -> bool {
+        let (NodeState::Ended(Outcome::Deferred { .. }), GraphNode::Resource(from), GraphNode::Resource(to)) =
+            (self.state(from), &self.graph.dag[from], &self.graph.dag[to])
+        else {
+            return false;
+        };
+        let chosen = self.tasks.get(to).map(|task| task.host.as_str());
+        self.resources[*to].once == Some(Once::Any)
+            && self.resources[*from].host().is_some_and(|host| Some(host) != chosen)
     }
 
     pub(super) fn is_unselected(&self, node: NodeIndex) -> bool {
@@ -157,7 +173,7 @@ impl<'a> Schedule<'a> {
         if let Some(because) = self.cancelled.get(&node) {
             return Some(Outcome::Skipped { because: because.clone() });
         }
-        let hard = |(from, edge): &(NodeIndex, Edge)| !edge.is_soft && !self.is_order_only(*from, node);
+        let hard = |(from, edge): &(NodeIndex, Edge)| !self.is_order_only(*from, *edge, node);
         self.graph.predecessors(node).filter(hard).find_map(|(from, _)| match self.state(from) {
             NodeState::Ended(Outcome::Failed { .. }) => {
                 Some(Outcome::Skipped { because: self.graph.label(from, self.resources) })

@@ -93,6 +93,21 @@ fn unreachable_host_does_not_block_other_hosts() {
     }
 }
 
+#[test]
+fn step_for_any_host_waits_for_an_unreachable_host_only_with_needs() {
+    for (key, unreachable, runs) in [("after", "n2", true), ("after", "n1", false), ("needs", "n2", false)] {
+        let steps = format!(
+            "[[step]]\nname = 'own'\ndirectory = {{ path = '/srv/own' }}\n\
+            [[step]]\nname = 'shared'\nonce = 'any'\n{key} = ['own']\ndirectory = {{ path = '/srv/shared' }}"
+        );
+        let cluster = &TestModel::tiny(&steps, None);
+        let deferred = deferred_on_host(cluster, unreachable);
+        let sim = Simulation::new(cluster, all_changing_tasks(cluster), &deferred, 5).run();
+        let outcome = &sim.outcomes[&cluster.find("cluster/directory:/srv/shared")];
+        assert_eq!(*outcome == Outcome::Changed, runs, "{key}, {unreachable}: {outcome:?}");
+    }
+}
+
 /// Returns the `TestModel` of the lab inventory during a rotation of the cluster's internal passwords.
 fn rotating_model() -> TestModel {
     let mut files = crate::builtin::playbooks();
