@@ -39,6 +39,9 @@ fn the_only_backup_in_a_domain_of_the_database_gets_a_warning() {
     insta::assert_snapshot!(warnings(&with_lines(THREE_SITES, backup)), @"cluster.toml:34:8: warning[HAC-W241]: site c holds the only backup, on node3, together with 1 of 3 PostgreSQL nodes");
     let offsite = format!("{backup}offsite = 'daily'\n[s3]\nendpoint = 's3.example.org'\nbucket = 'cold'\n");
     assert_eq!(warnings(&with_lines(THREE_SITES, &offsite)), "");
+    let copy =
+        format!("{backup}[[backup_copy]]\nname = 'far'\nendpoint = 's3.example.org'\nbucket = 'cold'\n");
+    assert_eq!(warnings(&with_lines(THREE_SITES, &copy)), "");
     assert_eq!(warnings(&with_lines(["", "", ""], backup)), "");
 }
 

@@ -42,7 +42,9 @@ pub(crate) fn lost_quorums(inventory: &Inventory) -> Vec<Problem> {
 pub(crate) fn only_backup(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     let setting = |path: &str| inventory.setting(path).and_then(serde_json::Value::as_str);
-    let has_other_copy = setting("backup.repository") == Some("s3") || setting("backup.offsite").is_some();
+    let has_other_copy = setting("backup.repository") == Some("s3")
+        || setting("backup.offsite").is_some()
+        || hosts.iter().any(|host| host.has("backup_copy"));
     let is_only_copy = hosts.iter().any(|host| host.has("backup")) && !has_other_copy;
     let Some(repository) = setting("backup.host").filter(|_| is_only_copy) else { return Vec::new() };
     let members = || hosts.iter().filter(|host| host.has("patroni"));
