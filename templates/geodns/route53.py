@@ -9,6 +9,7 @@ A name can have only one routing policy, so each name becomes a tree of aliases:
 """
 
 import uuid
+import zlib
 from collections.abc import Iterator
 
 import boto3  # type: ignore[import-not-found]
@@ -83,7 +84,9 @@ class HostedZone:
         return str(check["Id"])
 
     def record(self, name: str, label: str, **fields: object) -> Json:
-        return {"Name": f"{name}.", "Type": "A", "SetIdentifier": f"{self.run.owner} {label}", **fields}
+        # The identifier is unique in the zone, because moto, which emulates Route 53 in tests, deletes by it alone.
+        identifier = f"{self.run.owner} {label} {zlib.crc32(name.encode()):08x}"
+        return {"Name": f"{name}.", "Type": "A", "SetIdentifier": identifier, **fields}
 
     def alias(self, name: str, label: str, target: str, **policy: object) -> Json:
         alias = {"HostedZoneId": self.id, "DNSName": f"{target}.", "EvaluateTargetHealth": True}
