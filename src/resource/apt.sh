@@ -99,7 +99,7 @@ hac_apt_place() {
 # lines. The total number of packages comes from apt's summary line. The first error is repeated at
 # the end in a `cause` line.
 hac_apt_told() {
-    hac_of=0 hac_in=0 hac_up=0 hac_off=0 hac_got=packages hac_seen='' hac_cause='' hac_before=''
+    hac_of=0 hac_in=0 hac_up=0 hac_off=0 hac_got=packages hac_seen='' hac_cause='' hac_before='' hac_removing=''
     while IFS= read -r hac_line; do
         hac_package=${hac_line#*:}
         hac_package=${hac_package%%:*}
@@ -113,7 +113,9 @@ hac_apt_told() {
             hac_does "setting up $hac_package" $hac_up
             ;;
         pmstatus:*:'Removing '*)
-            hac_off=$((hac_off + 1))
+            # apt reports each removal twice.
+            [ "$hac_package" != "$hac_removing" ] || continue
+            hac_off=$((hac_off + 1)) hac_removing=$hac_package
             hac_does "removing $hac_package" $hac_off
             ;;
         dlstatus:*:'Retrieving file '*)

@@ -188,6 +188,7 @@ fn apt_progress_is_reported() {
             echo 'dlstatus:1:60:Retrieving file 1 of 2 (3s remaining)'; echo 'Get:2 file:/srv ./ etcd 3.5 [12 MB]'
             echo 'dlstatus:2:70:Retrieving file 2 of 2 (1s remaining)'
             echo 'pmstatus:patroni:5.2:Unpacking patroni (amd64)'; echo 'pmstatus:etcd:9:Removing etcd (amd64)'
+            echo 'pmstatus:etcd:12:Removing etcd (amd64)'
             echo 'pmstatus:patroni:50:Configuring patroni (amd64)'; echo 'E: no room' >&2; exit 100";
         write_stub(dir.path(), "apt-get", apt_script);
         let script = "set -e; hac_nonce=N HAC_APT_LOCKS=/nowhere; hac_apt install a || echo \"it ended with $?\"; hac_apt install a; echo never";
