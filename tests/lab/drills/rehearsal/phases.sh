@@ -101,7 +101,7 @@ interrupted() {
 upgrade() {
     unshare --mount bash "$here/unprivileged.sh" --json rehearse upgrade --from old.toml | tee rehearsal.json >&2
     is_cleaned_up
-    jq -er 'select(.type == "rehearsal_impact" and .acknowledged > 0 and .lost == 0)
+    jq -ser '.[] | select(.type == "rehearsal_impact" and .acknowledged > 0 and .lost == 0)
         | "no writes for \(.downtime_seconds | round) s, and 0 of \(.acknowledged) rows lost"' rehearsal.json
 }
 
