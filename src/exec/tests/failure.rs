@@ -8,6 +8,7 @@ use proptest::test_runner::RngSeed;
 use super::TestModel;
 use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::event::Outcome;
+use crate::exec::schedule::Schedule;
 use crate::exec::schedule::task::Work;
 use crate::facts::View;
 use crate::group::GroupId;
@@ -102,9 +103,12 @@ fn step_for_any_host_waits_for_an_unreachable_host_only_with_needs() {
         );
         let cluster = &TestModel::tiny(&steps, None);
         let deferred = deferred_on_host(cluster, unreachable);
-        let sim = Simulation::new(cluster, all_changing_tasks(cluster), &deferred, 5).run();
-        let outcome = &sim.outcomes[&cluster.find("cluster/directory:/srv/shared")];
-        assert_eq!(*outcome == Outcome::Changed, runs, "{key}, {unreachable}: {outcome:?}");
+        let mut tasks = all_changing_tasks(cluster);
+        tasks.values_mut().for_each(|task| task.has_change = false);
+        let ended =
+            Schedule::new(&cluster.graph, &cluster.resources, tasks, &deferred).resolve_without_work();
+        let reached = (cluster.find("cluster/directory:/srv/shared"), Outcome::Unchanged);
+        assert_eq!(ended.contains(&reached), runs, "{key}, {unreachable}: {ended:?}");
     }
 }
 
