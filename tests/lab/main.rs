@@ -43,6 +43,7 @@ mod metallb;
 mod observed;
 mod operator;
 mod page;
+mod priority;
 mod private_registry;
 mod progress;
 mod operator_dir;

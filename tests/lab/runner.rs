@@ -11,6 +11,7 @@ use crate::lab::can_run_containers;
 use crate::matrix;
 use crate::measurements;
 use crate::observed::{self, run_with_checks};
+use crate::priority::RaisedPriority;
 use crate::progress;
 use crate::stage::{Stage, StartState};
 use crate::table::{self, verdict_label};
@@ -86,6 +87,7 @@ pub fn coverage_problems(drills: &[Drill]) -> Vec<String> {
 /// results. Returns whether no drill failed.
 pub fn run_suite(lanes: &[Vec<Drill>], tier: Tier, is_full_run: bool) -> bool {
     let start = Instant::now();
+    let _priority = (tier == Tier::Full).then(RaisedPriority::acquire);
     let stages: Result<Vec<_>> = (0..lanes.len()).map(Stage::new).collect();
     let results = match stages {
         Ok(stages) => run_lanes_in_parallel(stages, lanes, tier),
