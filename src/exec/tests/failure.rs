@@ -104,7 +104,9 @@ fn step_for_any_host_waits_for_an_unreachable_host_only_with_needs() {
         let cluster = &TestModel::tiny(&steps, None);
         let deferred = deferred_on_host(cluster, unreachable);
         let mut tasks = all_changing_tasks(cluster);
-        tasks.values_mut().for_each(|task| task.has_change = false);
+        for task in tasks.values_mut() {
+            task.has_change = false;
+        }
         let ended =
             Schedule::new(&cluster.graph, &cluster.resources, tasks, &deferred).resolve_without_work();
         let reached = (cluster.find("cluster/directory:/srv/shared"), Outcome::Unchanged);
