@@ -99,9 +99,16 @@ def pods(service):
     } for address, number in (("127.0.0.2", free()), ("127.0.0.1", serve(Pod, meta["name"])))]
 
 
+reservations = []
+
+
 def free():
-    with socket.create_server(("127.0.0.1", 0)) as one:
-        return one.getsockname()[1]
+    """Keeps the port bound without listening, so that Traefik can use it but the kernel does not assign it again."""
+    one = socket.socket()
+    one.bind(("127.0.0.1", 0))
+    one.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reservations.append(one)
+    return one.getsockname()[1]
 
 
 for service in [one for one in objects if one["kind"] == "Service"]:
