@@ -94,8 +94,11 @@ fn global_flags_behave_the_same_for_every_command() {
         let extra_args = required_arguments(&command);
         (&empty, command, extra_args, false)
     });
+    let mut flags = global_flags();
     for (project, command, extra_args, works) in offline.chain(failing) {
-        for flag in global_flags() {
+        // Each command gets a different sample.
+        flags.rotate_left(1);
+        for flag in crate::tier::sample(flags.clone(), 4) {
             let output = run(project, &command, extra_args, &flag);
             let details = format!("{command} {flag:?}: {} {} {}", output.code, output.out, output.err);
             if command == "completions" {

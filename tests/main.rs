@@ -30,6 +30,7 @@ mod secrets;
 mod measurement_file;
 mod ssh;
 mod team;
+mod tier;
 mod error_messages;
 mod vagrant;
 mod validate;

@@ -6,6 +6,7 @@ use std::{fs, thread};
 use hacluster::inventory;
 
 use super::{cases, example_inventory, format_problem, problems};
+use crate::tier::sample;
 
 const FILES: [&str; 2] = ["lab.toml", "cold-storage.toml"];
 
@@ -54,7 +55,6 @@ fn errors_at_end_of_file_have_spans_inside_the_file() {
     }
 }
 
-/// The full tier tries every deletion, which takes ten minutes. Other runs try every seventh.
 #[test]
 fn deleting_any_character_is_handled() {
     let mut texts = Vec::new();
@@ -68,8 +68,7 @@ fn deleting_any_character_is_handled() {
         }
     }
     assert!(texts.len() >= 10_000, "{}", texts.len());
-    let step = if std::env::var("HACLUSTER_LAB").is_ok_and(|tier| tier == "full") { 1 } else { 7 };
-    check_all(&texts.into_iter().step_by(step).collect::<Vec<_>>(), 9);
+    check_all(&sample(texts, 29), 9);
 }
 
 #[test]
@@ -90,5 +89,5 @@ fn random_edits_are_handled() {
         }
         texts.push((FILES[round % 2].to_owned(), chars.into_iter().collect()));
     }
-    check_all(&texts, 12);
+    check_all(&sample(texts, 7), 12);
 }

@@ -27,8 +27,14 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
 pub const DRILLS: &[Drill] = &[
     drill("drift-file", "exit 2, diff shown, repaired", |s| detect_and_repair(s, &FILE)),
     drill("drift-unit", "exit 2, named, repaired", |s| detect_and_repair(s, &UNIT)),
-    drill("drift-package", "exit 2, named, repaired", |s| detect_and_repair(s, &PACKAGE)),
-    drill("drift-sysctl", "exit 2, diff shown, repaired", |s| detect_and_repair(s, &SYSCTL)),
+    Drill {
+        tier: Tier::Full,
+        ..drill("drift-package", "exit 2, named, repaired", |s| detect_and_repair(s, &PACKAGE))
+    },
+    Drill {
+        tier: Tier::Full,
+        ..drill("drift-sysctl", "exit 2, diff shown, repaired", |s| detect_and_repair(s, &SYSCTL))
+    },
     drill("pending-configuration", "exit 3, 2 with drift", check_pending_change),
 ];
 

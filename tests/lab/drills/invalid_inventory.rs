@@ -11,7 +11,7 @@ use crate::stage::{Stage, StartState};
 pub const DRILLS: &[Drill] = &[Drill {
     name: "wrong-inventories",
     cases: &[],
-    tier: Tier::Quick,
+    tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: false,
     expected: ">= 25 refused, no host contacted",

@@ -15,7 +15,7 @@ use crate::stage::{Stage, StartState};
 pub const DRILLS: &[Drill] = &[Drill {
     name: "plan-speed",
     cases: &[],
-    tier: Tier::Quick,
+    tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: false,
     expected: "<= 1.3 x cold ssh (target 1.0)",
