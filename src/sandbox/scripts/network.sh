@@ -11,6 +11,9 @@ ensure_network() {
     network_exists && return
     remove_network
     ip netns add "$NS"
+    # Give each host its own small table of TCP connections (Linux 6.1 and later). Otherwise, listing
+    # a host's sockets scans the table of the whole machine.
+    inside sysctl --quiet --ignore net.ipv4.tcp_child_ehash_entries=4096
     # Pin the MAC address. Otherwise the bridge uses the lowest address of its ports, which changes
     # when a host starts and leaves stale ARP entries.
     inside ip -batch - <<EOF
