@@ -24,7 +24,8 @@ pub struct PlainReporter {
 struct HeartbeatState {
     start: Instant,
     activity: ActivityTracker,
-    current_wait: Option<String>,
+    /// What the run is waiting for, and its last observed state.
+    current_wait: Option<(String, String)>,
     /// The most recently completed action, which the heartbeat shows while no host is busy.
     last_completed: String,
     is_running: bool,
@@ -83,14 +84,18 @@ impl HeartbeatState {
                 // The run has started, so any wait that was reported during planning has ended.
                 self.current_wait = None;
             }
-            // Clear the current wait message. If the run is still waiting, a new event sets the message
-            // again.
-            Event::StepEnded { id, .. } => {
-                (self.last_completed, self.current_wait) = (format!("{id} finished"), None);
+            Event::StepEnded { host, id, .. } => {
+                self.last_completed = format!("{id} finished");
+                // A wait on another busy host continues. Any other wait is reported again if it does.
+                self.current_wait.take_if(|(what, _)| {
+                    let waiting_host = what.rsplit_once(" on ").map(|(_, name)| name);
+                    waiting_host
+                        .is_none_or(|name| name == host || self.activity.describe_host(name).is_none())
+                });
             }
             Event::RunEnded { .. } => self.is_running = false,
             Event::Waiting { what, seen, .. } => {
-                self.current_wait = Some(format!("waiting for {what} ({seen})"));
+                self.current_wait = Some((what.clone(), seen.clone()));
             }
             Event::Healthy { .. } | Event::Free { .. } => self.current_wait = None,
             _ => {}
@@ -104,8 +109,8 @@ impl HeartbeatState {
             return None;
         }
         // Put the message about what the run is waiting for first, because the end of a long line is cut off.
-        let mut activities: Vec<String> =
-            self.current_wait.iter().cloned().chain(self.activity.describe_all()).collect();
+        let wait = self.current_wait.iter().map(|(what, seen)| format!("waiting for {what} ({seen})"));
+        let mut activities: Vec<String> = wait.chain(self.activity.describe_all()).collect();
         if activities.is_empty() {
             activities.push(format!("refreshing facts after {}", self.last_completed));
         }
@@ -123,6 +128,21 @@ fn write_stderr(line: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::exec::Outcome;
+
+    #[test]
+    fn a_wait_on_one_host_outlasts_the_steps_of_other_hosts() {
+        let plain = PlainReporter::new(Verbosity { verbose: false }, OutputStyle::default());
+        let mut state = plain.state();
+        state.record(&Event::RunStarted { run: "r1".into(), total: 2 });
+        state.record(&Event::BatchStarted { host: "n2".into(), steps: vec!["n2/package:a".into()] });
+        state.record(&Event::waiting("apt on n2", "held by dpkg"));
+        for (host, is_waiting) in [("n1", true), ("n2", false)] {
+            let (id, outcome) = (format!("{host}/package:a"), Outcome::Changed);
+            state.record(&Event::StepEnded { host: host.into(), id, outcome, deed: None, millis: 1 });
+            assert_eq!(state.heartbeat_line().unwrap().contains("held by dpkg"), is_waiting);
+        }
+    }
 
     #[test]
     fn heartbeat_lists_the_work_in_progress() {
