@@ -80,10 +80,10 @@ pub(crate) fn fill_disk_script(data: &str, port: u16, seconds: u32) -> String {
     let filler = quote(&format!("{data}/pgsql_tmp_drill"));
     format!(
         "{}
-fallocate -l \"$(df -B1 --output=avail {} | tail -n 1)\" {filler}
+{}fill_disk {filler}
 for _ in 1 2 3 4 5 6; do {} || break; done >/dev/null 2>&1",
         schedule_command(seconds, &format!("rm -f {filler}")),
-        quote(data),
+        include_str!("fill_disk.sh"),
         sql_command("select pg_switch_wal()", port)
     )
 }
@@ -94,4 +94,25 @@ fn schedule_command(seconds: u32, command: &str) -> String {
     format!(
         "set -e\nsystemd-run -q --collect --unit=hacluster-drill --on-active={seconds} --timer-property=AccuracySec=1s {command}"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    #[test]
+    fn the_disk_fills_while_another_process_writes() {
+        let dir = tempfile::tempdir().unwrap();
+        let script = format!(
+            "set -e; mount -t tmpfs -o size=32m none \"$0\"; cd \"$0\"
+            fallocate() {{ head -c 8192 /dev/zero >>wal || :; command fallocate \"$@\"; }}
+            {}fill_disk filler; df --output=avail . | tail -n 1",
+            include_str!("fill_disk.sh")
+        );
+        let output =
+            Command::new("unshare").args(["-rm", "sh", "-c", &script]).arg(dir.path()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let free_kib: u32 = String::from_utf8_lossy(&output.stdout).trim().parse().unwrap();
+        assert!(free_kib < 16, "{free_kib}");
+    }
 }
