@@ -57,10 +57,12 @@ pub fn passes_ssh_audit(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
 
 /// For each service: Debian's packaged unit, hacluster's unit, and the highest acceptable exposure
 /// score from `systemd-analyze security`.
-const UNITS: [(&str, &str, f64); 7] = [
+const UNITS: [(&str, &str, f64); 9] = [
     ("etcd", "etcd-patroni@.service", 5.0),
     ("etcd", "etcd-leader.service", 5.0),
     ("patroni", "patroni.service", 7.0),
+    ("patroni", "patroni-wake-replica.service", 7.0),
+    ("dnsmasq", "dnsmasq.service", 7.0),
     ("keepalived", "keepalived.service", 7.0),
     ("chrony", "chrony.service", 7.0),
     ("nftables", "hacluster-firewall.service", 7.0),
@@ -85,6 +87,9 @@ fn check_unit_exposure(stage: &Stage) -> Result<String> {
     let found = stage.lab.enter("node1", LIST_MANAGED_UNITS)?;
     let mut found: Vec<&str> = found.lines().collect();
     found.sort_unstable();
+    found.dedup();
+    // This unit belongs to the user's own firewall. Its drop-in only restores hacluster's rules after a flush.
+    found.retain(|unit| *unit != "nftables.service");
     let mut known = UNITS.map(|(_, managed, _)| managed);
     known.sort_unstable();
     ensure!(found == known, "units of ours are {found:?}, limits are known of {known:?}");
