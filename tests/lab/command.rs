@@ -235,6 +235,9 @@ pub fn wait_for<T>(
     }
 }
 
+/// The interval for a `wait_for` that must react quickly. Without a pause, it would take a core from the hosts.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Returns a formatted error from the enclosing function if the condition is false.
 macro_rules! ensure {
     ($holds:expr, $($message:tt)*) => {

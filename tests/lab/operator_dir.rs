@@ -99,6 +99,16 @@ impl OperatorDir {
         self.write("cluster.toml", &text).map(drop)
     }
 
+    /// Discards what drills have changed in the configuration, so that it matches hosts restored from a snapshot.
+    pub fn revert(&self, lab: &Lab, secrets: &str) -> Result {
+        for path in ["playbooks", "templates"].map(|name| self.path(name)).iter().filter(|path| path.exists())
+        {
+            fs::remove_dir_all(path).map_err(|error| format!("{}: {error}", path.display()))?;
+        }
+        self.write("secrets.toml", secrets)?;
+        self.write_inventory(lab)
+    }
+
     /// Creates the directory of a second operator, with the same `cluster.toml` and `secrets.toml`
     /// but no local state.
     pub fn fresh_clone(&self, lab: &Lab) -> Result<Self> {

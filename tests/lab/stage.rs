@@ -9,7 +9,7 @@ use crate::cluster::ClusterClient;
 use crate::command::{Output, Result};
 use crate::lab::{HOSTS, HostOs, Lab, can_run_containers, seconds};
 use crate::observed::OutageLimits;
-use crate::operator_dir::{OperatorDir, Secrets};
+use crate::operator_dir::{OperatorDir, Secrets, read};
 use crate::secret_scanner::SecretScanner;
 
 /// The state of the hosts at the start of a drill.
@@ -61,6 +61,8 @@ pub struct Stage {
     applied: StartState,
     /// The start states for which a snapshot exists.
     snapshots: Vec<StartState>,
+    /// The contents of `secrets.toml` when the last snapshot was taken.
+    snapshot_secrets: String,
     /// The error from a failed attempt to create the cluster. Once it is set, no drill tries again.
     setup_error: Option<String>,
     /// The output of the most recent hacluster command.
@@ -75,6 +77,7 @@ impl Stage {
         let workdir = OperatorDir::new(&lab)?;
         let has_snapshot = lane == 0 && workdir.import_kept_lab_secrets()?;
         Ok(Self {
+            snapshot_secrets: if has_snapshot { read(&workdir.path("secrets.toml"))? } else { String::new() },
             lab,
             workdir,
             scanner: SecretScanner::start(),
@@ -218,6 +221,7 @@ impl Stage {
         self.lab.control(&["off"])?;
         self.lab.control(&["snapshot", snapshot_name(self.applied)])?;
         self.snapshots.push(self.applied);
+        self.snapshot_secrets = read(&self.workdir.path("secrets.toml"))?;
         self.boot()
     }
 
@@ -226,8 +230,7 @@ impl Stage {
         self.scanner.scan_journals(&self.lab);
         let state = if self.snapshots.contains(&state) { state } else { StartState::Applied };
         self.lab.control(&["restore", snapshot_name(state)])?;
-        // The inventory must match the configuration on the restored disks.
-        self.workdir.write_inventory(&self.lab)?;
+        self.workdir.revert(&self.lab, &self.snapshot_secrets)?;
         if state == StartState::Synchronous {
             self.edit_replication_settings(state)?;
         }

@@ -49,7 +49,7 @@ fn install_clients() -> Result {
 fn client(stage: &Stage, program: &[&str], file: &str, args: &[&str]) -> Result<TimedCommand> {
     let secrets = stage.secrets()?;
     let file = repository_root().join("tests/lab/drills/clients").join(file);
-    let command = stage.lab.in_network(seconds(220), &[program, &[&*file.to_string_lossy()], args].concat());
+    let command = stage.lab.in_network(seconds(620), &[program, &[&*file.to_string_lossy()], args].concat());
     Ok(command
         .env("PGSSLROOTCERT", stage.workdir.write("clients-ca.crt", &secrets.ca_pem)?)
         .env("PGPASSWORD", secrets.value("postgres-app").unwrap_or_default())

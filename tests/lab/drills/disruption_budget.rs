@@ -1,7 +1,7 @@
 //! Tests that the database and Kubernetes share one disruption budget on the same hosts: a K3s
 //! server that fails during a run holds back the PostgreSQL restarts.
 
-use crate::command::{Result, ensure, wait_for};
+use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
 use crate::kubernetes;
 use crate::lab::seconds;
 use crate::runner::{Drill, Tier};
@@ -34,7 +34,7 @@ fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
     let preset = "preset  = \"fast\"";
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
     let apply = stage.workdir.hacluster(&stage.lab, seconds(300), &["apply", "--auto-approve"]).start()?;
-    let first = wait_for("a member restarted", seconds(60), seconds(0), || restarted_hosts(stage, 1))?;
+    let first = wait_for("a member restarted", seconds(60), POLL_INTERVAL, || restarted_hosts(stage, 1))?;
     // Choose a host whose PostgreSQL has already restarted.
     let stopped_host = first.iter().find(|host| *host != "nas").map_or("node1", String::as_str);
     stage.lab.sh(stopped_host, "systemctl stop k3s")?;

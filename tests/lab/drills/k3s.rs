@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use crate::artifacts::{self, Artifact};
-use crate::command::{Result, ensure, wait_for};
+use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
 use crate::kubernetes;
 use crate::lab::{NODES, repository_root, seconds};
 use crate::operator_dir::read;
@@ -51,7 +51,7 @@ pub(super) fn wait_until_serving(stage: &Stage) -> Result<f64> {
         stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok()
     })?;
     let mut responses = BTreeSet::new();
-    wait_for("every pod answers", seconds(180), seconds(0), || {
+    wait_for("every pod answers", seconds(180), POLL_INTERVAL, || {
         let request = ["curl", "-sS", "--fail", "--max-time", "2", "http://192.168.15.101:30080/"];
         responses.insert(stage.lab.in_network(seconds(5), &request).run()?.ok()?.stdout);
         ensure!(responses.len() == NODES.len(), "heard {responses:?}");

@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use crate::command::{Result, ensure, wait_for};
+use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
 use crate::kubernetes;
 use crate::lab::{NODES, seconds};
 use crate::runner::{Drill, Tier};
@@ -41,7 +41,7 @@ fn measure_vip_failover(stage: &mut Stage) -> Result<f64> {
     stage.lab.sh(other, &format!("cat >/root/config <<'END'\n{config}END\n{readiness_check}"))?;
     stage.lab.control(&["kill", &holder])?;
     let start = Instant::now();
-    wait_for("the API answers elsewhere", seconds(60), seconds(0), || {
+    wait_for("the API answers elsewhere", seconds(60), POLL_INTERVAL, || {
         stage.lab.sh(other, readiness_check).map(drop)
     })?;
     let gap = start.elapsed().as_secs_f64();

@@ -6,7 +6,7 @@
 use std::time::Instant;
 
 use crate::cluster::parse_json;
-use crate::command::{Result, ensure, signal, wait_for};
+use crate::command::{POLL_INTERVAL, Result, ensure, signal, wait_for};
 use crate::drills::rolling::{MAX_DOWNTIME_SECS, newest_journal, restart_order};
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
@@ -172,7 +172,7 @@ fn recover_from_power_cut(stage: &mut Stage, keeps_setting: bool) -> Result<f64>
     add_setting(stage, &FAILS_TO_START)?;
     let before = newest_journal(stage)?;
     let run = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).start()?;
-    wait_for("the first restart", seconds(150), seconds(0), || {
+    wait_for("the first restart", seconds(150), POLL_INTERVAL, || {
         let journal = newest_journal(stage)?;
         ensure!(journal != before && journal.contains("/patroni_restart:"), "no member restarts yet");
         Ok(())
@@ -215,7 +215,7 @@ fn repair_manual_setting(stage: &mut Stage) -> Result<String> {
     let edit = format!("{ctl} edit-config --force -p shared_preload_libraries=pg_cron");
     let restart = format!("{edit} && sleep 12 && {{ {ctl} restart --force cold {standby} || :; }}");
     stage.lab.sh(standby, &restart)?;
-    wait_for("the member that died", seconds(30), seconds(0), || {
+    wait_for("the member that died", seconds(30), POLL_INTERVAL, || {
         let members = cluster.members(&leader)?;
         ensure!(members.iter().any(|m| m.name == standby && m.state != "streaming"), "it runs still");
         Ok(())

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use crate::artifacts::Artifact;
 use crate::browser::{Browser, WebPage};
-use crate::command::{Result, ensure, wait_for};
+use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
 use crate::kubernetes;
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
@@ -141,7 +141,7 @@ fn measure_full_power_cut(stage: &Stage, browser: &Browser) -> Result<String> {
     };
     for (milestone, target, script) in MILESTONES {
         let script = format!("set -e; {script}");
-        wait_for(milestone, seconds(240), seconds(0), || {
+        wait_for(milestone, seconds(240), POLL_INTERVAL, || {
             stage.lab.command(seconds(10), &["sh", "node1", "bash", "-s"]).stdin(&*script).run()?.ok()
         })?;
         record(milestone, target);

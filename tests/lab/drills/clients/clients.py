@@ -22,7 +22,8 @@ NODES = ["192.168.15.101", "192.168.15.102", "192.168.15.103"]
 VIP = "192.168.15.200"
 POOL_PORT, WRITE_PORT, READ_PORT = 6432, 5000, 5001
 CA = os.environ["PGSSLROOTCERT"]
-MAX_LOAD_SECONDS = 200 * int(os.environ.get("HACLUSTER_LAB_SLOWER", "1"))
+# Ends a load whose drill has died. One load spans three applies, each of which has its own time limit.
+MAX_LOAD_SECONDS = 600 * int(os.environ.get("HACLUSTER_LAB_SLOWER", "1"))
 
 
 def expect(actual, expected):
