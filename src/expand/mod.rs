@@ -237,9 +237,35 @@ pub fn expand(
     Problems::check(problems)?;
     group::assign_declared_groups(&mut work, playbooks, hosts)?;
     work.resources.shrink_to_fit();
+    follow_leader(&mut work.resources);
     propagate_confirmation(&mut work.resources);
     attach_managed_files(&mut work.resources);
     Ok(work.resources)
+}
+
+/// Returns the hosts on which the leader of `group` can run.
+pub(crate) fn member_hosts(resources: &[Resource], group: GroupId) -> Vec<String> {
+    let members = resources.iter().filter(|r| r.rolling && r.group == Some(group));
+    let mut seen = BTreeSet::new();
+    members.flat_map(|r| &r.hosts).filter(|host| seen.insert(*host)).cloned().collect()
+}
+
+/// Makes every member a candidate for the shared objects that only the leader can change, because the leader can
+/// move to a node on which the object's playbook does not run.
+fn follow_leader(resources: &mut [Resource]) {
+    let groups: BTreeSet<GroupId> = resources.iter().filter_map(|r| r.group).collect();
+    for group in groups.into_iter().filter(|group| group.writes_only_on_leader()) {
+        let members = member_hosts(resources, group);
+        let on_leader =
+            resources.iter_mut().filter(|r| r.once == Some(Once::Leader) && r.group == Some(group));
+        for object in on_leader.filter(|r| r.kind.manage().shared_store() == group.shared_store()) {
+            for member in &members {
+                if !object.hosts.contains(member) {
+                    object.hosts.push(member.clone());
+                }
+            }
+        }
+    }
 }
 
 /// Propagates `confirm` to the notified units, because a change takes effect only when a unit reads it.

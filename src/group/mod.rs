@@ -71,8 +71,13 @@ pub trait Group: Sync {
     }
 
     /// Returns the name of the store that holds the resources shared by all members. The kinds of
-    /// those resources return the same name from `shared_in`.
+    /// those resources return the same name from their own `shared_store`.
     fn shared_store(&self) -> Option<&'static str>;
+
+    /// Returns whether only the leader accepts changes to the shared store, because members do not forward them.
+    fn writes_only_on_leader(&self) -> bool {
+        false
+    }
 
     /// Returns whether the group is a read-only copy of another cluster, which manages the shared store.
     fn is_read_only(&self, _view: &View) -> bool {

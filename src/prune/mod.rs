@@ -19,7 +19,7 @@ mod shared;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use crate::expand::Resource;
+use crate::expand::{Resource, member_hosts};
 use crate::group::GroupId;
 use crate::ledger::{Ledger, OwnedResource};
 use crate::playbook::{Once, Playbook};
@@ -105,7 +105,7 @@ fn shared_orphaned_resources(
     owned: &BTreeMap<String, shared::SharedEntries>,
     destroy: bool,
 ) -> Vec<Resource> {
-    let hosts = shared::member_hosts(desired, group);
+    let hosts = member_hosts(desired.resources, group);
     let Some(first) = hosts.first() else { return Vec::new() };
     let entries = shared::shared_orphan_entries(desired, group, &hosts, owned);
     let actions = action::orphan_actions(desired, first, &entries, destroy);

@@ -11,13 +11,6 @@ use crate::quorum::majority;
 /// The entries for shared objects in one host's ledger, by id.
 pub(super) type SharedEntries = BTreeMap<String, OwnedResource>;
 
-/// Returns the hosts on which the leader of `group` can run.
-pub(super) fn member_hosts(desired: &DesiredState<'_>, group: GroupId) -> Vec<String> {
-    let members = desired.resources.iter().filter(|r| r.rolling && r.group == Some(group));
-    let mut seen = BTreeSet::new();
-    members.flat_map(|r| &r.hosts).filter(|host| seen.insert(*host)).cloned().collect()
-}
-
 /// Returns the ledger entries that the members of `group` share and that are no longer declared.
 ///
 /// A shared entry is written to the ledger of every member host, regardless of which host was the leader. A

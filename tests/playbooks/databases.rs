@@ -145,3 +145,11 @@ fn declared_hba_rules_come_between_internal_and_general_rules() {
     hostssl all all 127.0.0.1/32 scram-sha-256
     ");
 }
+
+#[test]
+fn the_user_of_a_single_exporter_follows_the_primary() {
+    let cluster =
+        lab_with("[postgres_exporter]\nenabled = false", "[postgres_exporter]\nhosts = [\"node2\"]");
+    let user = cluster.resources.iter().find(|r| r.id == "cluster/postgres_user:postgres_exporter").unwrap();
+    assert_eq!(user.hosts.join(" "), "node2 node1 node3 nas");
+}

@@ -82,6 +82,10 @@ impl Group for PatroniGroup {
         Some("PostgreSQL")
     }
 
+    fn writes_only_on_leader(&self) -> bool {
+        true
+    }
+
     fn is_read_only(&self, view: &View) -> bool {
         view.services.patroni.config.as_ref().is_some_and(|config| config["standby_cluster"].is_object())
     }
