@@ -7,7 +7,7 @@ use crate::lab::seconds;
 use crate::runner::{Drill, Tier};
 use crate::stage::{Stage, StartState};
 
-use super::rolling::{newest_journal, restart_order};
+use super::rolling::{newest_journal, restart_order, started_steps};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "one-budget",
@@ -34,6 +34,12 @@ fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
     let preset = "preset  = \"fast\"";
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
     let apply = stage.workdir.hacluster(&stage.lab, seconds(300), &["apply", "--auto-approve"]).start()?;
+    // The run first reloads every member and tries the new setting, which this drill does not time.
+    wait_for("the start of the rolling restart", seconds(300), POLL_INTERVAL, || {
+        let steps = started_steps(stage)?;
+        ensure!(!restart_order(&steps).is_empty(), "the last step is {:?}", steps.last());
+        Ok(())
+    })?;
     let first = wait_for("a member restarted", seconds(60), POLL_INTERVAL, || restarted_hosts(stage, 1))?;
     // Choose a host whose PostgreSQL has already restarted.
     let stopped_host = first.iter().find(|host| *host != "nas").map_or("node1", String::as_str);
