@@ -19,10 +19,6 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: |stage| stage.as_second_operator(k3s_failure_pauses_restarts),
 }];
 
-/// The time in seconds for which K3s stays down. It is longer than one PostgreSQL restart and
-/// shorter than the run's timeout for waiting.
-const K3S_DOWN_SECONDS: u64 = 15;
-
 fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
     let servers = kubernetes::mock_servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &[])?;
@@ -45,10 +41,9 @@ fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
     let stopped_host = first.iter().find(|host| *host != "nas").map_or("node1", String::as_str);
     stage.lab.sh(stopped_host, "systemctl stop k3s")?;
     let before = restarted_hosts(stage, 1)?;
-    std::thread::sleep(seconds(K3S_DOWN_SECONDS));
+    let output = apply.wait()?;
+    ensure!(output.status == 1, "the run did not stop: {}", output.describe());
     let after = restarted_hosts(stage, 1)?;
-    stage.lab.sh(stopped_host, "systemctl start k3s")?;
-    let output = apply.wait()?.ok()?;
     // Allow one more PostgreSQL restart, which may already have been in progress when K3s was stopped.
     ensure!(
         after.len() <= before.len() + 1,
@@ -60,19 +55,19 @@ fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
         "no reason is given: {}",
         output.describe()
     );
+    stage.lab.sh(stopped_host, "systemctl start k3s")?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
-    Ok(format!(
-        "{} of 4 restarted, then none for {K3S_DOWN_SECONDS} s without K3s on {stopped_host}",
-        after.len()
-    ))
+    Ok(format!("{} of 4 restarted, and the rest only after K3s on {stopped_host} was back", after.len()))
 }
 
 /// Returns the hosts on which the current run has restarted PostgreSQL. Fails if there are fewer
 /// than `min_count`.
 fn restarted_hosts(stage: &Stage, min_count: usize) -> Result<Vec<String>> {
     let journal = newest_journal(stage)?;
-    let ended =
-        journal.lines().filter(|line| line.contains("\"step_ended\"") && line.contains("patroni_restart:"));
+    let ended = journal
+        .lines()
+        .filter(|line| line.contains(r#""outcome":"changed""#) && line.contains("patroni_restart:"));
     let id = |line: &str| Some(line.split("\"id\":\"").nth(1)?.split('"').next()?.to_owned());
     let hosts = restart_order(&ended.filter_map(id).collect::<Vec<_>>());
     ensure!(hosts.len() >= min_count, "{} members restarted", hosts.len());
