@@ -244,8 +244,11 @@ pub fn expand(
 }
 
 /// Returns the hosts on which the leader of `group` can run.
-pub(crate) fn member_hosts(resources: &[Resource], group: GroupId) -> Vec<String> {
-    let members = resources.iter().filter(|r| r.rolling && r.group == Some(group));
+pub(crate) fn member_hosts<'a>(
+    resources: impl IntoIterator<Item = &'a Resource>,
+    group: GroupId,
+) -> Vec<String> {
+    let members = resources.into_iter().filter(|r| r.rolling && r.group == Some(group));
     let mut seen = BTreeSet::new();
     members.flat_map(|r| &r.hosts).filter(|host| seen.insert(*host)).cloned().collect()
 }
@@ -255,7 +258,8 @@ pub(crate) fn member_hosts(resources: &[Resource], group: GroupId) -> Vec<String
 fn follow_leader(resources: &mut [Resource]) {
     let groups: BTreeSet<GroupId> = resources.iter().filter_map(|r| r.group).collect();
     for group in groups.into_iter().filter(|group| group.writes_only_on_leader()) {
-        let members = member_hosts(resources, group);
+        // A guest playbook can also run on nodes that are not members.
+        let members = member_hosts(resources.iter().filter(|r| !r.guest), group);
         let on_leader =
             resources.iter_mut().filter(|r| r.once == Some(Once::Leader) && r.group == Some(group));
         for object in on_leader.filter(|r| r.kind.manage().shared_store() == group.shared_store()) {
