@@ -73,6 +73,21 @@ fn unhealthy_member_is_reported_unless_this_run_starts_it() {
 }
 
 #[test]
+fn a_stopped_member_may_start_after_the_others_lose_quorum() {
+    let worker = offline_worker(TestModel::lab(), etcd_view(&["node1"]));
+    let all = plan(TestModel::lab(), &observe_empty_hosts(TestModel::lab()));
+    let units = member_units(GroupId::ETCD);
+    let start = all.assessments.iter().find(|a| units.contains(&a.index) && a.host == "node1").unwrap();
+    let other = all.assessments.iter().find(|a| a.host == "node1" && a.change.new_value("state").is_none());
+    let is_refused = |change: &Assessment, down: &[&str]| {
+        worker.check_failures_before_change(GroupId::ETCD, change, &etcd_view(down)).is_some()
+    };
+    assert!(!is_refused(start, &["node1", "node2", "node3"]));
+    assert!(is_refused(other.unwrap(), &["node1", "node2", "node3"]));
+    assert!(is_refused(start, &["node1", "node2"]), "the group still has a quorum");
+}
+
+#[test]
 fn member_that_is_being_removed_may_be_unhealthy() {
     let mut cluster = TestModel::tiny(plans::STEPS, None);
     let gone = |host: &str, group: GroupId| {

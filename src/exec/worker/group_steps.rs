@@ -311,7 +311,7 @@ impl Worker<'_> {
             let assessment = self.reassess(index, host)?;
             let (view, interrupts) = (self.view(), self.interrupts_member(index, &assessment));
             let no_successor = || group.plan_handover(host, member, &view).err().filter(|_| interrupts);
-            let newly_unhealthy = || self.check_all_newly_unhealthy(host, &view).map(|(_, why)| why);
+            let newly_unhealthy = || self.check_failures_before_change(group, &assessment, &view);
             let is_healthy = group.is_member_healthy(host, member, &view);
             let unhealthy_peer = || {
                 self.check_unhealthy_members(group, Some((host, member)), &view)
@@ -480,6 +480,20 @@ impl Worker<'_> {
         let down: Vec<String> = self.planner.resources.iter().enumerate().filter_map(member).collect();
         let message = || format!("unhealthy {}", name_members(group, &down));
         (!down.is_empty()).then(|| Refusal::new(RefusalReason::Missing, message()))
+    }
+
+    /// Refuses a change to a member if others have become unhealthy during the run. A stopped member of an
+    /// unhealthy group may always start, because the others may have failed for lack of its vote.
+    pub(crate) fn check_failures_before_change(
+        &self,
+        group: GroupId,
+        assessment: &Assessment,
+        view: &View,
+    ) -> Option<Refusal> {
+        if assessment.change.new_value("state") == Some("active") && !group.is_healthy(view) {
+            return None;
+        }
+        self.check_all_newly_unhealthy(&assessment.host, view).map(|(_, why)| why)
     }
 
     /// Applies `check_newly_unhealthy` to every formed group, because a partly failed host is a
