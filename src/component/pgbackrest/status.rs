@@ -14,7 +14,9 @@ use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 
-const STATUS_COMMAND: &str = "[ ! -x /etc/pgbackrest/tell ] || /etc/pgbackrest/tell";
+/// Ends before the probe's own timeout, which would discard the problems that the script has already printed.
+const STATUS_COMMAND: &str =
+    "[ ! -x /etc/pgbackrest/tell ] || timeout 9 /etc/pgbackrest/tell || echo incomplete";
 const HOUR: u64 = 3600;
 
 pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
@@ -28,16 +30,11 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let (mut section, mut newest) = (StatusSection::default(), Vec::new());
     for host in cluster.hosts_with_role("backup") {
-        match cluster.facts.get(&host.name).and_then(|facts| facts.query_outputs.get(STATUS_COMMAND)) {
-            Some(Fact::Present(output)) => {
-                output
-                    .lines()
-                    .for_each(|line| add_status_line(line, cluster.view.now, &mut section, &mut newest));
-            }
-            Some(Fact::Unreadable(_)) => {
-                section.findings.unknown.push(format!("cannot read the age of the backups on {}", host.name));
-            }
-            _ => {}
+        let output = cluster.facts.get(&host.name).and_then(|facts| facts.query_outputs.get(STATUS_COMMAND));
+        let text = output.and_then(Fact::present).map_or("", String::as_str);
+        text.lines().for_each(|line| add_status_line(line, cluster.view.now, &mut section, &mut newest));
+        if matches!(output, Some(Fact::Unreadable(_))) || text.lines().any(|line| line == "incomplete") {
+            section.findings.unknown.push(format!("cannot read the age of the backups on {}", host.name));
         }
     }
     if !newest.is_empty() {
@@ -131,6 +128,17 @@ fn describe_age(now: u64, time: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_hanging_repository_does_not_hide_earlier_problems() {
+        let dir = tempfile::tempdir().unwrap();
+        let create = "printf '#!/bin/sh\\necho wrong archiving\\nsleep 20\\n' >tell; chmod +x tell";
+        let script = format!("{create}; {}", STATUS_COMMAND.replace("/etc/pgbackrest", "."));
+        let output =
+            std::process::Command::new("sh").args(["-c", &script]).current_dir(&dir).output().unwrap();
+        assert!(output.status.success());
+        assert_eq!(String::from_utf8_lossy(&output.stdout), "wrong archiving\nincomplete\n");
+    }
 
     #[test]
     fn backup_ages_are_listed_and_overdue_backups_are_problems() {
