@@ -153,3 +153,16 @@ fn the_user_of_a_single_exporter_follows_the_primary() {
     let user = cluster.resources.iter().find(|r| r.id == "cluster/postgres_user:postgres_exporter").unwrap();
     assert_eq!(user.hosts.join(" "), "node2 node1 node3 nas");
 }
+
+#[test]
+fn a_node_that_runs_only_keepalived_manages_no_postgresql_user() {
+    let text = super::example_inventory("lab-k3s.toml").source().text.replace("enabled = false", "");
+    let text = text
+        .replace("[vip]\n", "roles = [\"-postgres\", \"-patroni\"]\n[vip]\ndatabase = \"192.168.15.200\"\n")
+        + "[[postgres.user]]\nname = \"reader\"\n";
+    let parsed = hacluster::inventory::parse("cluster.toml", text.as_bytes());
+    let cluster = Cluster::from_inventory(parsed.unwrap_or_else(|problems| panic!("{problems}")));
+    assert!(cluster.resources.iter().any(|r| r.id == "node3/unit:keepalived.service"));
+    let user = cluster.resources.iter().find(|r| r.id == "cluster/postgres_user:reader").unwrap();
+    assert_eq!(user.hosts.join(" "), "node1 node2");
+}
