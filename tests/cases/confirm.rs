@@ -52,13 +52,13 @@ fn a_confirmed_change_is_kept() {
     for shell in SHELLS {
         let temp_dir = dir_with_prelude();
         let dir = temp_dir.path();
-        // Extend the rollback timer, because a busy machine needs more than one second for the
-        // steps below.
-        let arm = ARM.replace("id1 1 ", "id1 3 ");
-        assert!(run_with_unit(shell, dir, &format!("{SKIP_SYNC} {arm}put a.conf new")).1);
+        // Fire the timer by hand, so that the result does not depend on the speed of the machine.
+        let change = format!("{SKIP_SYNC} setsid() {{ :; }}; {ARM}put a.conf new");
+        assert!(run_with_unit(shell, dir, &change).1);
+        assert_success(&run(shell, dir, "cp \"$HAC_STATE/undo/.guard/revert.sh\" \"$HAC_STATE/timer.sh\""));
         assert_eq!(run_with_unit(shell, dir, "hac_confirm id2").0, "nothing\n");
         assert_eq!(run_with_unit(shell, dir, "hac_confirm id1").0, "confirmed\n");
-        sleep(Duration::from_millis(3300));
+        assert!(run_with_unit(shell, dir, "sh \"$HAC_STATE/timer.sh\" id1").1);
         assert_eq!(read_file(dir, "a.conf"), "new");
         assert_success(&run(shell, dir, "test ! -e \"$HAC_STATE/undo/.guard\""));
     }

@@ -110,16 +110,17 @@ fn change_unit_pairs(cluster: &TestModel) -> Vec<(usize, usize)> {
         .collect()
 }
 
-/// Makes a host refuse the first `times` confirmation attempts.
-fn refuse_confirmations(lab: &mut TestCluster, name: &str, times: usize) {
+/// Makes a host refuse the first `times` confirmation attempts, and any more until `until` exists on it.
+fn refuse_confirmations(lab: &mut TestCluster, name: &str, times: usize, until: Option<&str>) {
+    let until = until.map(|file| lab.path(name, file));
     let left = Mutex::new(times);
     let dir = lab.path(name, "");
     let refuse = move |script: &str| {
         let mut left = left.lock().unwrap();
-        if !script.contains("\nhac_confirm ") || *left == 0 {
+        if !script.contains("\nhac_confirm ") || (*left == 0 && until.iter().all(|file| file.exists())) {
             return None;
         }
-        *left -= 1;
+        *left = left.saturating_sub(1);
         Some(Output { status: 255, stderr: b"Connection refused".to_vec(), ..Output::default() })
     };
     lab.configure_host(name, |_| with_shell_fallback(FakeConnection::new(name).on_script(refuse), dir));
@@ -128,7 +129,7 @@ fn refuse_confirmations(lab: &mut TestCluster, name: &str, times: usize) {
 #[tokio::test]
 async fn change_is_kept_if_a_new_connection_confirms_it() {
     let mut lab = TestCluster::new(STEPS);
-    refuse_confirmations(&mut lab, "n1", 2);
+    refuse_confirmations(&mut lab, "n1", 2, None);
     let summary = lab.run().await.unwrap();
     assert_eq!((summary.changed, summary.failed.len()), (6, 0), "{summary:?}");
     let events = lab.recorder.0.lock().unwrap();
@@ -142,8 +143,9 @@ async fn change_is_kept_if_a_new_connection_confirms_it() {
 async fn locked_out_host_reverts_and_other_hosts_are_skipped() {
     let mut lab = TestCluster::new(STEPS);
     // Both hosts refuse the confirmation, because the run may change either host first.
-    refuse_confirmations(&mut lab, "n1", 4);
-    refuse_confirmations(&mut lab, "n2", 4);
+    for host in ["n1", "n2"] {
+        refuse_confirmations(&mut lab, host, 4, Some("state/undo/.guard/reverted"));
+    }
     let summary = lab.run().await.unwrap();
     let first = &summary.failed[0].0[..2];
     let other = if first == "n1" { "n2" } else { "n1" };
