@@ -291,7 +291,7 @@ fn every_overlay_and_container_key_has_an_effect() {
     assert!(check_keys(&base("[tailscale]"), |path| path.contains("tailscale")) > 5);
 }
 
-/// Asserts that each selected key has an effect on `base`. Returns the number of keys.
+/// Asserts that each selected key has an effect on `base`. Returns the number of keys before sampling.
 fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
     // Generate these secrets once, because manifests and verifiers are derived from them.
@@ -302,7 +302,7 @@ fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     let before = RenderedEffects::from_cluster(&cluster());
     assert!(!before.differs_from(&cluster(), ""), "it is the same each time");
     let mut failures = String::new();
-    let mut checked = 0;
+    let mut cases = Vec::new();
     for (table, path) in all_keys().into_iter().filter(|(_, path)| is_selected(path)) {
         let is_exempt = EXEMPT_KEYS.iter().any(|(key, _)| *key == path);
         if is_exempt {
@@ -313,6 +313,10 @@ fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
             writeln!(failures, "{path}: tests/cases/words.toml has no other value for it").unwrap();
             continue;
         };
+        cases.push((table, path, other));
+    }
+    let count = cases.len();
+    for (table, path, other) in crate::tier::sample(cases, 4) {
         let mut changed = base.clone();
         set_value(&mut changed, &path, other);
         if path == "cluster.ha" {
@@ -324,10 +328,9 @@ fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
         if after.is_ok_and(|after| !before.differs_from(&after, table)) {
             writeln!(failures, "{path} = {other} changes nothing").unwrap();
         }
-        checked += 1;
     }
     assert!(failures.is_empty(), "{failures}");
-    checked
+    count
 }
 
 /// Every listed exception must be an existing key and have a reason.

@@ -15,7 +15,7 @@ const fn drill(name: &'static str, tier: Tier, run: fn(&mut Stage) -> Result<Str
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("drill-kill-leader", Tier::Quick, |stage| run_builtin_drills(stage, &["kill-leader"])),
+    drill("drill-kill-leader", Tier::Full, |stage| run_builtin_drills(stage, &["kill-leader"])),
     drill("drill-all", Tier::Full, |stage| {
         let harmless = ["cut-internet", "pause-etcd", "wipe-standby"];
         let others = ["kill-two", "power-cut", "isolate-leader", "isolate-nas", "pause-leader"];
