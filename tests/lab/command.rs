@@ -130,7 +130,7 @@ impl TimedCommand {
             thread::spawn(move || drop(pipe.write_all(text.as_bytes())));
         }
         Ok(RunningCommand {
-            child,
+            child: ChildGuard(child),
             command_line: self.command_line,
             limit: self.limit,
             start: Instant::now(),
@@ -140,10 +140,25 @@ impl TimedCommand {
     }
 }
 
+/// Terminates its process when dropped, so that a failed drill leaves nothing running into the next one.
+#[derive(Debug)]
+struct ChildGuard(Child);
+
+impl Drop for ChildGuard {
+    fn drop(&mut self) {
+        if matches!(self.0.try_wait(), Ok(None)) && signal("TERM", self.0.id()).is_ok() {
+            // `timeout` follows up with SIGKILL, so the wait is bounded unless it is itself stopped.
+            let _ = signal("CONT", self.0.id());
+            let _ = self.0.wait();
+        }
+        with_running_pids(|pids| pids.remove(&self.0.id()));
+    }
+}
+
 /// A command that has been started and not yet waited for.
 #[derive(Debug)]
 pub struct RunningCommand {
-    child: Child,
+    child: ChildGuard,
     command_line: String,
     limit: Duration,
     start: Instant,
@@ -153,23 +168,23 @@ pub struct RunningCommand {
 
 impl RunningCommand {
     pub fn id(&self) -> u32 {
-        self.child.id()
+        self.child.0.id()
     }
 
     pub fn is_running(&mut self) -> bool {
-        matches!(self.child.try_wait(), Ok(None))
+        matches!(self.child.0.try_wait(), Ok(None))
     }
 
     /// Sends SIGTERM to the command and waits for it to exit.
     pub fn terminate(self) -> Result<Output> {
-        signal("TERM", self.child.id())?;
+        signal("TERM", self.child.0.id())?;
         self.wait()
     }
 
     pub fn wait(mut self) -> Result<Output> {
         let deadline = self.start + self.limit + Duration::from_secs(15);
         let status = loop {
-            match self.child.try_wait() {
+            match self.child.0.try_wait() {
                 Ok(Some(status)) => break status.code().unwrap_or(-1),
                 Ok(None) if Instant::now() > deadline => break -1,
                 Ok(None) => thread::sleep(Duration::from_millis(2)),
@@ -177,7 +192,7 @@ impl RunningCommand {
             }
         };
         let took = self.start.elapsed();
-        with_running_pids(|pids| pids.remove(&self.child.id()));
+        drop(self.child);
         let text = |stream: thread::JoinHandle<String>| stream.join().unwrap_or_default();
         let (stdout, stderr) = (text(self.stdout), text(self.stderr));
         Ok(Output { command_line: self.command_line, status, stdout, stderr, took })
