@@ -125,7 +125,8 @@ fn switchover_needs_a_candidate(stage: &mut Stage) -> Result<String> {
     let refused = stage.expect(1, &APPLY);
     drop(filter);
     let refused = refused?;
-    ensure_contains(&refused, &["no replica can take over", "lags by "])?;
+    // The replicas lag at first, but `wal_receiver_timeout` disconnects them before `apply` gives up.
+    ensure_contains(&refused, &["no replica is streaming, so none can take over from the primary"])?;
     ensure!(postmasters(stage)? == before, "a member was restarted: {}", refused.describe());
     cluster.wait_healthy(&HOSTS, seconds(90))?;
     ensure!(cluster.leader("node1")? == leader, "{leader} is no longer the leader");

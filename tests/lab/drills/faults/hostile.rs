@@ -41,8 +41,8 @@ const VALUES: [&str; 9] = [
 ];
 const PASSWORD: &str = "'; CALL p; ' \" \\ $(CALL p) `CALL p` : #";
 
-/// The keys of disabled tables, whose values are not validated.
-const UNVALIDATED_KEYS: [&str; 4] = ["image", "endpoint", "bucket", "url"];
+/// The keys of disabled tables that name a local file, which can have any name.
+const UNVALIDATED_KEYS: [&str; 1] = ["file"];
 /// The prefix of custom PostgreSQL parameters, which accept any text and can be defined in any
 /// number.
 const PARAMETER_PREFIX: &str = "drill.a";
