@@ -195,19 +195,18 @@ impl ClusterClient {
     /// name.
     pub fn move_etcd_leader(&self, is_wanted: impl Fn(&EtcdMember) -> bool) -> Result<String> {
         let host = HOSTS[0];
-        let (_, leader) = self.etcd_health(host)?;
         let voters = self.etcd_members(host)?;
-        let current = voters.iter().find(|v| v.name == leader).ok_or("etcd's leader is not a member")?;
-        if is_wanted(current) {
-            return Ok(leader);
-        }
         let target = voters.iter().find(|v| is_wanted(v)).ok_or("no etcd member is where it is wanted")?;
-        // Only the current leader accepts `move-leader`.
-        let output =
-            self.etcdctl_at(host, &current.client_url, &format!("move-leader {:x} 2>&1", target.id))?;
-        wait_for("etcd's leader", seconds(10), Duration::from_millis(200), || {
+        // Only the current leader accepts `move-leader`, and an election can replace it at any time.
+        wait_for("etcd's leader", seconds(20), Duration::from_millis(200), || {
             let (_, leader) = self.etcd_health(host)?;
-            if leader == target.name { Ok(leader) } else { Err(format!("{leader} is the leader; {output}")) }
+            let current = voters.iter().find(|v| v.name == leader).ok_or("etcd's leader is not a member")?;
+            if is_wanted(current) {
+                return Ok(leader);
+            }
+            let output =
+                self.etcdctl_at(host, &current.client_url, &format!("move-leader {:x} 2>&1", target.id))?;
+            Err(format!("{leader} is the leader; {output}"))
         })
     }
 }
