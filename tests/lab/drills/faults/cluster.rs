@@ -20,7 +20,7 @@ pub const DRILLS: &[Drill] = &[
     fault_drill("patroni-stalls", &[], "the VIP stays for 3.3 s, and leaves within 6 s", |s| {
         run_and_recover(s, vip_survives_short_patroni_stall)
     }),
-    fault_drill("nobody-to-take-over", &["F67"], "exit 1, cause shown, leader untouched", |s| {
+    fault_drill("nobody-to-take-over", &["F67"], "exit 1, cause shown, primary unchanged", |s| {
         run_and_recover(s, switchover_needs_a_candidate)
     }),
     fault_drill("etcd-out-of-space", &["F77"], "refused with a fix, 0 effects", |s| {
