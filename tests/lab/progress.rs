@@ -13,8 +13,9 @@ use crate::lab::{repository_root, seconds};
 const RESULTS_VARIABLE: &str = "HACLUSTER_LAB_RESULTS";
 
 /// The commit and a digest of the uncommitted changes. A result counts only for the same source.
+/// Measurements are left out, because the run itself can record them.
 static SOURCE: LazyLock<Result<String>> = LazyLock::new(|| {
-    let script = r#"cd "$0" && git rev-parse --short HEAD && git diff HEAD | sha256sum | cut -c1-8"#;
+    let script = r#"cd "$0" && git rev-parse --short HEAD && git diff HEAD -- ':!tests/lab/measurements.toml' | sha256sum | cut -c1-8"#;
     let command = TimedCommand::new(seconds(60), ["sh", "-c", script, &repository_root().to_string_lossy()]);
     Ok(command.run()?.ok()?.stdout.trim().replace('\n', "+"))
 });
