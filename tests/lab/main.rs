@@ -109,14 +109,14 @@ fn main() {
         support::check(&all).unwrap_or_else(|error| exit_with_error(&error));
     }
     if names != [COVERAGE_TEST] && names != [support::TEST_NAME] {
-        run_selected_drills(&names);
+        run_selected_drills(&all, &names);
     }
 }
 
 /// Runs the drills that match `names` by drill name or case ID, or all drills if `names` is empty.
-fn run_selected_drills(names: &[String]) {
+fn run_selected_drills(all: &[Drill], names: &[String]) {
     // If every argument is a complete drill name, match names exactly instead of by substring.
-    let is_drill_name = |name: &String| drills::lanes().concat().iter().any(|drill| drill.name == *name);
+    let is_drill_name = |name: &String| all.iter().any(|drill| drill.name == *name);
     let is_exact = names.iter().all(is_drill_name);
     let is_match = |text: &str, name: &str| if is_exact { text == name } else { text.contains(name) };
     let is_requested = |text: &str| names.iter().any(|name| is_match(text, name));
