@@ -37,6 +37,11 @@ impl RunSummary {
         self.skipped.push((step.id.to_string(), because.to_owned()));
     }
 
+    /// Returns whether the resource is listed as failed, skipped or deferred.
+    pub(super) fn explains(&self, id: &str) -> bool {
+        self.failed.iter().chain(&self.skipped).chain(&self.deferred).any(|(other, _)| other == id)
+    }
+
     /// Returns the numbers of added, changed and removed resources, counted as in the plan.
     pub fn counts(&self) -> [usize; 3] {
         let mut counts = [0; 3];

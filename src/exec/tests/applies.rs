@@ -146,6 +146,7 @@ async fn resource_undone_by_another_step_is_reported_as_unconverged() {
     let lab = TestCluster::new(&(STEPS.replace("echo done", "rm ROOT/one; echo done") + fails));
     let mut summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:fails", "n2/command:fails"], "{summary:?}");
+    assert!(lab.has_note("n1/file:/hac-test-root/one differs after the run: "));
     summary.unconverged.sort();
     assert_eq!(summary.unconverged, ["n1/file:/hac-test-root/one", "n2/file:/hac-test-root/one"]);
 }
@@ -159,6 +160,16 @@ async fn resource_unreadable_after_the_run_is_deferred() {
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.deferred), ["n1/command:command", "n2/command:command"], "{summary:?}");
     assert!(summary.unconverged.is_empty() && summary.unreachable, "{summary:?}");
+}
+
+#[tokio::test]
+async fn query_that_times_out_once_after_the_run_is_repeated() {
+    // After the command, only the second of the checks times out.
+    let guard = "unless = \"test -e ROOT/done || exit 1; echo >>ROOT/checks; test $(wc -l <ROOT/checks) != 2 || exit 124\"";
+    let lab = TestCluster::new(&STEPS.replace("creates = \"ROOT/done\"", guard));
+    let summary = lab.run().await.unwrap();
+    assert!(summary.deferred.is_empty() && !summary.unreachable, "{summary:?}");
+    assert_eq!(lab.read("n1", "root/checks").unwrap().lines().count(), 3);
 }
 
 #[tokio::test]

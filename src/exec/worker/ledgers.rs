@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use data_encoding::HEXLOWER;
 use futures_util::future::join_all;
 
-use super::Worker;
+use super::{Worker, describe_difference};
 use crate::exec::error::ApplyError;
 use crate::exec::event::Event;
 use crate::exec::gather::probe_all;
@@ -155,28 +155,45 @@ impl Worker<'_> {
         self.sink.event(Event::Note { text });
     }
 
+    /// Probes the hosts that `should_probe` selects, and plans with the new facts.
+    async fn probe_and_plan(
+        &self,
+        summary: &mut RunSummary,
+        should_probe: impl Fn(&str) -> bool,
+    ) -> Result<Plan, ApplyError> {
+        let mut needs = crate::expand::needs(self.planner.resources);
+        needs.retain(|host, _| should_probe(host));
+        let gathered = probe_all(&self.connections.probers(), &needs, &*self.sink).await;
+        let mut observed = lock(&self.observed);
+        let is_selected = |host: &String| self.selection.affects_host(host, self.planner.resources);
+        summary.unreachable |= gathered.failed.keys().any(is_selected);
+        observed.mark_unreachable(gathered.failed);
+        observed.update(gathered.ok, now());
+        Ok(self.planner.plan(&observed)?)
+    }
+
+    /// Plans again after the last change. A host with an unreadable resource is probed a second time, because a
+    /// query can time out while the changed services are starting.
+    async fn final_plan(&self, summary: &mut RunSummary) -> Result<Plan, ApplyError> {
+        let plan = self.probe_and_plan(summary, |host| !self.freshness.has_fresh_probe(host)).await?;
+        let unreadable =
+            plan.changes().filter(|a| matches!(a.change, Change::Unreadable(_)) && !summary.explains(&a.id));
+        let hosts: BTreeSet<String> = unreadable.map(|a| a.host.to_string()).collect();
+        if hosts.is_empty() || summary.interrupted {
+            return Ok(plan);
+        }
+        self.probe_and_plan(summary, |host| hosts.contains(host)).await
+    }
+
     /// Finishes the run. A new plan should now be empty, so any unexplained difference is reported
     /// in the summary.
     pub(crate) async fn finish(self, summary: &mut RunSummary) -> Result<(), ApplyError> {
         self.resolve_unverified_changes().await;
         self.roll_back_pending_changes().await;
-        let mut needs = crate::expand::needs(self.planner.resources);
-        needs.retain(|host, _| !self.freshness.has_fresh_probe(host));
-        let gathered = probe_all(&self.connections.probers(), &needs, &*self.sink).await;
-        let plan = {
-            let mut observed = lock(&self.observed);
-            let is_selected = |host: &String| self.selection.affects_host(host, self.planner.resources);
-            summary.unreachable |= gathered.failed.keys().any(is_selected);
-            observed.mark_unreachable(gathered.failed);
-            observed.update(gathered.ok, now());
-            self.planner.plan(&observed)?
-        };
+        let plan = self.final_plan(summary).await?;
         let remaining: Vec<_> = plan.changes().map(|a| (a.index, a.host.to_string())).collect();
         self.count_rollbacks_as_failed(&remaining, summary);
-        let is_reported = |id: &str| {
-            let among = |list: &[(String, String)]| list.iter().any(|(other, _)| other == id);
-            among(&summary.failed) || among(&summary.skipped) || among(&summary.deferred)
-        };
+        let is_reported = |id: &str| summary.explains(id);
         // A pending restart is expected if the change that causes it was not applied.
         let follows_reported = |a: &&Assessment| {
             a.pending_action().and_then(|f| f.to.strip_prefix(CURRENT_AFTER_PREFIX)).is_some_and(is_reported)
@@ -188,8 +205,12 @@ impl Worker<'_> {
             differing.partition(|a| matches!(a.change, Change::Unreadable(_)));
         let unreadable: Vec<_> = unreadable.into_iter().map(unreadable_entry).collect();
         summary.unreachable |= !unreadable.is_empty();
-        let unconverged = unconverged.iter().map(|a| a.id.to_string()).collect();
-        summary.unconverged = if summary.interrupted { Vec::new() } else { unconverged };
+        for assessment in unconverged.into_iter().filter(|_| !summary.interrupted) {
+            let text =
+                format!("{} differs after the run: {}", assessment.id, describe_difference(assessment));
+            self.sink.event(Event::Note { text });
+            summary.unconverged.push(assessment.id.to_string());
+        }
         summary.deferred.extend(unreadable);
         self.write_ledgers(&plan).await;
         self.record(&JournalRecord::RunEnded { time: now() });
