@@ -26,6 +26,7 @@ CONFIG = Path("/etc/hacluster/edge")
 STATE = Path("/var/lib/hacluster-edge")
 RUNTIME = Path("/run/hacluster-edge")
 VERIFY_SECONDS = 20
+CURL_TIMED_OUT = 28
 # `apply` requests a new certificate if the renewal timer has left less validity than this.
 MIN_VALID_SECONDS = 86400
 
@@ -150,6 +151,8 @@ def prepare() -> None:
 
 def query_traefik() -> Any:
     response = curl("http://127.0.0.1:8406/api/rawdata")
+    if response.returncode == CURL_TIMED_OUT:
+        raise TimeoutError(response.stdout.strip())
     if response.returncode:
         raise OSError(response.stdout.strip())
     return json.loads(response.stdout)
@@ -175,7 +178,7 @@ def traefik_differences(config: str, marker: str) -> list[str]:
     return found + [f"Traefik rejects the router {name}: {error}" for name, error in errors.items()]
 
 
-def differences() -> list[str]:
+def differences(*, raise_timeout: bool = False) -> list[str]:
     """Compares the routes and the certificate that the proxy serves with the files."""
     settings = read_settings()
     config, marker = proxy_config(settings)
@@ -188,12 +191,15 @@ def differences() -> list[str]:
         if not found and served_certificate(settings["names"][0]) != first_certificate(certificate_pem(settings)):
             found.append("the proxy serves another certificate")
     except OSError as error:
+        if raise_timeout and isinstance(error, TimeoutError):
+            raise
         return [f"the proxy does not respond: {error}"]
     return found
 
 
 def print_differences() -> None:
-    for difference in differences():
+    # A busy proxy may have the right routes, and a reload would add to its load.
+    for difference in differences(raise_timeout=True):
         print(difference)
 
 

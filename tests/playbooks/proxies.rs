@@ -222,3 +222,11 @@ fn a_redis_standby_requires_two_nodes_and_persistence() {
         assert_eq!(problems.0[0].code, "HAC-E098", "{keys}");
     }
 }
+
+#[test]
+fn a_slow_edge_proxy_is_not_reported_as_drift() {
+    let test = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/edge_timeout.py");
+    let arguments = ["-rn", "sh", "-c", r#"ip link set lo up && python3 -B "$0""#, test];
+    let output = std::process::Command::new("unshare").args(arguments).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
