@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -17,6 +17,9 @@ use crate::secret_patterns::SecretPatterns;
 /// The interval between process scans. It is short enough to catch a process that lives only as
 /// long as one `apt` or `psql` call.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
+
+static OWN_CGROUPS: LazyLock<String> =
+    LazyLock::new(|| fs::read_to_string("/proc/self/cgroup").unwrap_or_default());
 
 /// Collects the known secrets, the outputs to search, and the leaks found so far.
 #[derive(Debug, Default)]
@@ -96,8 +99,9 @@ impl SecretScanner {
         self.samples.fetch_add(1, Ordering::Relaxed);
         let previous = std::mem::take(&mut *lock(&self.searched));
         for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
-            for part in ["cmdline", "environ"] {
+            for &part in secret_free_parts(&process.path()) {
                 let Ok(bytes) = fs::read(process.path().join(part)) else { continue };
+                let bytes = if part == "environ" { without_intended_secrets(&bytes) } else { bytes };
                 let text = (patterns.count(), bytes);
                 let is_clean = text.1.is_empty() || previous.contains(&text);
                 let found = if is_clean {
@@ -200,6 +204,25 @@ impl SecretScanner {
             Err(format!("planted values were not found as they are: {journal}{files}{processes:?}"))
         }
     }
+}
+
+/// Returns the files in a process's `/proc` directory that must not contain a secret. A Docker container or a pod
+/// receives its secrets in environment variables.
+fn secret_free_parts(process: &Path) -> &'static [&'static str] {
+    let cgroups = fs::read_to_string(process.join("cgroup")).unwrap_or_default();
+    let is_container = ["/docker/", "/docker-", "/kubepods"].iter().any(|group| {
+        // The lab itself may run in a container.
+        cgroups.matches(group).count() > OWN_CGROUPS.matches(group).count()
+    });
+    if is_container { &["cmdline"] } else { &["cmdline", "environ"] }
+}
+
+/// Removes from a process's environment the variables that are documented to hold a secret.
+fn without_intended_secrets(environment: &[u8]) -> Vec<u8> {
+    // The Redis exporter accepts its own login only in a variable or an argument.
+    let variables = environment.split_inclusive(|byte| *byte == 0);
+    let others = variables.filter(|variable| !variable.starts_with(b"REDIS_EXPORTER_BASIC_AUTH_PASSWORD="));
+    others.collect::<Vec<_>>().concat()
 }
 
 /// A script that prints `lines N` with the size of the journal, followed by each journal line that

@@ -3,8 +3,14 @@
 # that uses the database adds a row to the table `events`.
 set -eu
 
+# query URL SQL: keeps the password out of the arguments of psql, which every user of the node can read.
+query() {
+    login=${1%%@*}
+    PGPASSWORD=${login##*:} psql -XAtq -c "$2" "${login%:*}@${1#*@}"
+}
+
 record() {
-    psql -XAtq -c "insert into events (kind, version) values ('$1', '$VERSION') returning 'row ' || id" "$DATABASE_URL"
+    query "$DATABASE_URL" "insert into events (kind, version) values ('$1', '$VERSION') returning 'row ' || id"
 }
 
 case ${0##*/} in
@@ -30,7 +36,7 @@ worker)
     ;;
 migrate)
     [ "$VERSION" != bad-migration ] || { echo "column \"name\" already exists" >&2 && exit 3; }
-    psql -Xq -c 'create table if not exists events (id serial, kind text, version text)' "$DATABASE_URL"
+    query "$DATABASE_URL" 'create table if not exists events (id serial, kind text, version text)'
     record migration
     ;;
 cleanup) record job ;;
@@ -39,7 +45,7 @@ write)
     printf 'Content-Type: text/plain\r\n\r\n%s\n' "$row"
     ;;
 read)
-    is_replica=$(psql -XAtc 'select pg_is_in_recovery()' "$DATABASE_READ_URL")
+    is_replica=$(query "$DATABASE_READ_URL" 'select pg_is_in_recovery()')
     printf 'Content-Type: text/plain\r\n\r\n%s\n' "$is_replica"
     ;;
 esac
