@@ -1,21 +1,23 @@
 //! The commands that send a request to Patroni: `switchover`, `restart`, `reinit` and
 //! `maintenance`.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::node::handover;
 use super::{block_on, consent, status};
 use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
-use crate::component::patroni::group::{ineligibility_reason, switchover_between};
+use crate::component::patroni::group::{has_unpublished_lag, ineligibility_reason, switchover_between};
 use crate::component::patroni::mount_guard;
 use crate::component::patroni::operations::maintenance_timer;
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::LockedHosts;
+use crate::exec::{HostResults, LockedHosts};
 use crate::group::{GroupId, Handover};
 use crate::plan::ObservedState;
 use crate::report::ui::Ui;
 use crate::shell::quote;
+use crate::transport::Connection;
 use crate::workspace::Workspace;
 use crate::workspace::history_entry::HistoryEntry;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -23,6 +25,8 @@ use crate::workspace::tolerant_load;
 
 /// The timeout of a Patroni request. It is long because `reinit` copies all the data.
 const REQUEST_TIMEOUT: Duration = Duration::from_hours(48);
+/// The longest wait for a streaming replica to publish its WAL position.
+const LAG_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An operation that the user requests from Patroni.
 #[derive(Debug, Clone, Copy)]
@@ -52,14 +56,32 @@ fn execute(ui: &Ui, globals: &Globals, action: LeaderAction<'_>, is_approved: bo
     Ok(Exit::Clean)
 }
 
+/// Connects to the members and probes them. A switchover waits for the lag of a replica that has just started.
+async fn observe_members(
+    ui: &Ui,
+    workspace: &Workspace,
+    action: LeaderAction<'_>,
+) -> Result<(HostResults<Arc<Connection>>, ObservedState), Failure> {
+    let needs = status::group_needs(workspace);
+    let (reached, mut observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
+    let started = Instant::now();
+    while let LeaderAction::Switchover(to) = action
+        && has_unpublished_lag(to, &observed.view)
+        && started.elapsed() < LAG_TIMEOUT
+    {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        observed = connect::observe(workspace, &connect::probers_for(&reached), &needs, &()).await?;
+    }
+    Ok((reached, observed))
+}
+
 async fn send_request(
     ui: &Ui,
     workspace: &Workspace,
     action: LeaderAction<'_>,
     is_approved: bool,
 ) -> Result<(), Failure> {
-    let needs = status::group_needs(workspace);
-    let (reached, observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
+    let (reached, observed) = observe_members(ui, workspace, action).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     // Maintenance mode must work without a primary, because the user may have stopped the primary manually.
     let member =

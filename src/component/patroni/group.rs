@@ -41,6 +41,16 @@ pub(crate) fn ineligibility_reason(host: &str, view: &View) -> Option<String> {
     assess_candidate(host, view).err()
 }
 
+/// Returns whether the replica on `host`, or any replica, is streaming although etcd does not have its position yet.
+/// A member publishes its position only once per `loop_wait`.
+pub(crate) fn has_unpublished_lag(host: Option<&str>, view: &View) -> bool {
+    let patroni = &view.services.patroni;
+    let rows =
+        patroni.members.iter().filter(|row| row.lag.is_none() && Some(row.name.as_str()) != patroni.leader());
+    rows.map(|row| patroni.host_of(&row.name))
+        .any(|other| host.is_none_or(|host| host == other) && patroni.is_healthy(other))
+}
+
 /// Returns the priority and lag of a standby that may take over now, or the reason why it may not.
 fn assess_candidate(host: &str, view: &View) -> Result<(u64, u64), String> {
     let patroni = &view.services.patroni;

@@ -136,7 +136,11 @@ fn role_and_state(host: &str, row: &PatroniRow, patroni: &PatroniView) -> (Strin
             (role, if state == "stopped" { state } else { "no answer".to_owned() })
         }
         // The member's own status is more recent than its entry in etcd.
-        (health, Some(status)) if known.reported_by.is_some() || health == Health::Unhealthy => {
+        (health, Some(status))
+            if known.reported_by.is_some()
+                || health == Health::Unhealthy
+                || !matches!(&*state, "running" | "streaming") =>
+        {
             let field = |key: &str| status[key].as_str().map(str::to_owned);
             (role, field("replication_state").or_else(|| field("state")).unwrap_or(state))
         }
@@ -153,4 +157,35 @@ fn pending_restart_hosts(patroni: &PatroniView) -> Vec<String> {
     hosts.sort();
     hosts.dedup();
     hosts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::component::patroni::group::has_unpublished_lag;
+
+    #[test]
+    fn a_replica_streams_before_it_updates_its_entry_in_etcd() {
+        let mut view = crate::facts::View::default();
+        let patroni = &mut view.services.patroni;
+        let row = PatroniRow {
+            name: "n1".into(),
+            role: "replica".into(),
+            state: "stopped".into(),
+            ..PatroniRow::default()
+        };
+        patroni.members.push(row.clone());
+        patroni.probed_hosts.insert("n1".into());
+        patroni.statuses.insert(
+            "n1".into(),
+            json!({"state": "running", "timeline": 2, "replication_state": "streaming"}),
+        );
+        assert_eq!(role_and_state("n1", &row, patroni).1, "streaming");
+        assert_eq!(
+            [None, Some("n1"), Some("n2")].map(|to| has_unpublished_lag(to, &view)),
+            [true, true, false]
+        );
+        view.services.patroni.members[0].lag = Some(0);
+        assert!(!has_unpublished_lag(None, &view));
+    }
 }

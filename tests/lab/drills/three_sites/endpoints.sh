@@ -21,6 +21,8 @@ reads() {
     switch_to node2
     eventually routes write node2
     for _ in 1 2 3 4; do routes read node2; done
+    # The former primary cannot take over until it has rejoined.
+    eventually hacluster status
     switch_to node1
     eventually routes write node1
     eventually routes read node2
