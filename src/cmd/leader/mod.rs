@@ -1,7 +1,6 @@
 //! The commands that send a request to Patroni: `switchover`, `restart`, `reinit` and
 //! `maintenance`.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::node::handover;
@@ -17,7 +16,7 @@ use crate::group::{GroupId, Handover};
 use crate::plan::ObservedState;
 use crate::report::ui::Ui;
 use crate::shell::quote;
-use crate::transport::Connection;
+use crate::transport::Prober;
 use crate::workspace::Workspace;
 use crate::workspace::history_entry::HistoryEntry;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -56,23 +55,20 @@ fn execute(ui: &Ui, globals: &Globals, action: LeaderAction<'_>, is_approved: bo
     Ok(Exit::Clean)
 }
 
-/// Connects to the members and probes them. A switchover waits for the lag of a replica that has just started.
-async fn observe_members(
-    ui: &Ui,
+/// Probes again until the candidates for a switchover have published their lag. Other actions do not wait.
+async fn wait_for_candidates(
     workspace: &Workspace,
+    probers: &HostResults<Prober>,
     action: LeaderAction<'_>,
-) -> Result<(HostResults<Arc<Connection>>, ObservedState), Failure> {
-    let needs = status::group_needs(workspace);
-    let (reached, mut observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
+    mut observed: ObservedState,
+) -> Result<ObservedState, Failure> {
+    let LeaderAction::Switchover(to) = action else { return Ok(observed) };
     let started = Instant::now();
-    while let LeaderAction::Switchover(to) = action
-        && has_unpublished_lag(to, &observed.view)
-        && started.elapsed() < LAG_TIMEOUT
-    {
+    while has_unpublished_lag(to, &observed.view) && started.elapsed() < LAG_TIMEOUT {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        observed = connect::observe(workspace, &connect::probers_for(&reached), &needs, &()).await?;
+        observed = connect::observe(workspace, probers, &status::group_needs(workspace), &()).await?;
     }
-    Ok((reached, observed))
+    Ok(observed)
 }
 
 async fn send_request(
@@ -81,7 +77,9 @@ async fn send_request(
     action: LeaderAction<'_>,
     is_approved: bool,
 ) -> Result<(), Failure> {
-    let (reached, observed) = observe_members(ui, workspace, action).await?;
+    let needs = status::group_needs(workspace);
+    let (reached, observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
+    let observed = wait_for_candidates(workspace, &connect::probers_for(&reached), action, observed).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     // Maintenance mode must work without a primary, because the user may have stopped the primary manually.
     let member =
