@@ -82,6 +82,15 @@ fn accepted_loss(
     }
 }
 
+/// Announces the end of writes, and cancels the backups that it would interrupt.
+pub(super) async fn prepare_to_stop_writes(ui: &Ui, region: &Region<'_>) -> Result<(), Failure> {
+    ui.print(&format!("Stopping writes in {}\n", region.name()))?;
+    if let Err(failure) = region.cancel_backups().await {
+        ui.note(&format!("warning: cannot cancel the running backups: {}", failure.message));
+    }
+    Ok(())
+}
+
 async fn demote(
     ui: &Ui,
     region: &mut Region<'_>,
@@ -91,7 +100,7 @@ async fn demote(
     region.refresh().await;
     let role = region.state.role;
     if !matches!(role, Role::Standby | Role::Fenced) {
-        ui.print(&format!("Stopping writes in {}\n", region.name()))?;
+        prepare_to_stop_writes(ui, region).await?;
         region.act(if role == Role::Primary { "stop-writes" } else { "fence" }).await?;
         let unread = region.state.unread.len();
         let is_fenced = |state: &RegionState| {

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use serde_json::json;
 
-use super::demote::{WAIT_SECONDS, follow};
+use super::demote::{WAIT_SECONDS, follow, prepare_to_stop_writes};
 use crate::cli::PromoteArgs;
 use crate::cmd::consent;
 use crate::component::dr::facts::Role;
@@ -127,7 +127,7 @@ async fn promote(
 /// Stops the writes in `old`, and waits until `target` has replayed the last of them.
 async fn hand_over(ui: &Ui, old: &Region<'_>, target: &Region<'_>) -> Result<(), Failure> {
     old.check_applied().await?;
-    ui.print(&format!("Stopping writes in {}\n", old.name()))?;
+    prepare_to_stop_writes(ui, old).await?;
     let replayed = async {
         let location = old.act("stop-writes").await?;
         target.act(&format!("wait-for-replay {}", quote(&location))).await

@@ -129,6 +129,16 @@ impl<'a> Region<'a> {
         try_join_all(self.probers.ok.keys().map(|host| self.run(host, script))).await.map(drop)
     }
 
+    /// Cancels running backups, which would fail when the primary stops. An earlier failure stays visible.
+    pub(crate) async fn cancel_backups(&self) -> Result<(), Failure> {
+        let script = r#"for unit in pgbackrest-backup@full pgbackrest-backup@diff; do
+            test "$(systemctl is-active $unit)" = activating || continue
+            systemctl stop $unit || exit
+            ! systemctl -q is-failed $unit || systemctl reset-failed $unit
+        done"#;
+        try_join_all(self.probers.ok.keys().map(|host| self.run(host, script))).await.map(drop)
+    }
+
     /// Fails unless every member can rename its data directory, and has room for a second copy.
     pub(crate) async fn check_reinit(&self) -> Result<(), Failure> {
         self.reinit_step("check").await

@@ -141,6 +141,9 @@ planned_switch() {
 }
 
 fail_back() {
+    backups_work us "${US[2]}"
+    # A backup that the switch interrupts must not leave the standby region unhealthy.
+    lab enter "${US[2]}" systemctl start --no-block "$BACKUP_UNIT"
     switch us eu
     backups_work eu "${EU[2]}"
     is_healthy eu us
