@@ -3,20 +3,19 @@
 
 use std::time::{Duration, Instant};
 
-use super::node::handover;
+use super::node::{candidates, handover};
 use super::{block_on, consent, status};
 use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
-use crate::component::patroni::group::{has_unpublished_lag, ineligibility_reason, switchover_between};
+use crate::component::patroni::group::{ineligibility_reason, switchover_between};
 use crate::component::patroni::mount_guard;
 use crate::component::patroni::operations::maintenance_timer;
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::{HostResults, LockedHosts};
+use crate::exec::LockedHosts;
 use crate::group::{GroupId, Handover};
 use crate::plan::ObservedState;
 use crate::report::ui::Ui;
 use crate::shell::quote;
-use crate::transport::Prober;
 use crate::workspace::Workspace;
 use crate::workspace::history_entry::HistoryEntry;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -24,8 +23,6 @@ use crate::workspace::tolerant_load;
 
 /// The timeout of a Patroni request. It is long because `reinit` copies all the data.
 const REQUEST_TIMEOUT: Duration = Duration::from_hours(48);
-/// The longest wait for a streaming replica to publish its WAL position.
-const LAG_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An operation that the user requests from Patroni.
 #[derive(Debug, Clone, Copy)]
@@ -55,22 +52,6 @@ fn execute(ui: &Ui, globals: &Globals, action: LeaderAction<'_>, is_approved: bo
     Ok(Exit::Clean)
 }
 
-/// Probes again until the candidates for a switchover have published their lag. Other actions do not wait.
-async fn wait_for_candidates(
-    workspace: &Workspace,
-    probers: &HostResults<Prober>,
-    action: LeaderAction<'_>,
-    mut observed: ObservedState,
-) -> Result<ObservedState, Failure> {
-    let LeaderAction::Switchover(to) = action else { return Ok(observed) };
-    let started = Instant::now();
-    while has_unpublished_lag(to, &observed.view) && started.elapsed() < LAG_TIMEOUT {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        observed = connect::observe(workspace, probers, &status::group_needs(workspace), &()).await?;
-    }
-    Ok(observed)
-}
-
 async fn send_request(
     ui: &Ui,
     workspace: &Workspace,
@@ -78,8 +59,10 @@ async fn send_request(
     is_approved: bool,
 ) -> Result<(), Failure> {
     let needs = status::group_needs(workspace);
-    let (reached, observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
-    let observed = wait_for_candidates(workspace, &connect::probers_for(&reached), action, observed).await?;
+    let (reached, mut observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
+    if let LeaderAction::Switchover(to) = action {
+        candidates::wait_for_lag(ui, to, &connect::probers_for(&reached), &needs, &mut observed).await;
+    }
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     // Maintenance mode must work without a primary, because the user may have stopped the primary manually.
     let member =

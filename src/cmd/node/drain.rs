@@ -24,6 +24,7 @@ async fn drain(ui: &Ui, workspace: &Workspace, name: &str) -> Result<(), Failure
     let leaving = remove::inspect_leaving_node(workspace, name, &reporter).await;
     reporter.finish();
     let mut leaving = leaving?;
+    leaving.wait_for_successor(ui).await;
     leaving.check_can_stop()?;
     let unreachable =
         || Failure::new(Reason::Unreachable, format!("cannot drain {name}: the node is unreachable"));

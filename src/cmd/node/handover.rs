@@ -118,6 +118,14 @@ impl LeavingNode<'_> {
         group.plan_handover(self.name, None, &self.observed.view)
     }
 
+    /// Waits for the replicas to publish their lag if this node is the primary and none of them can take over yet.
+    pub(crate) async fn wait_for_successor(&mut self, ui: &Ui) {
+        if self.plan_handover(GroupId::PATRONI).is_err() {
+            let probers = crate::connection::connect::probers_for(&self.reached);
+            super::candidates::wait_for_lag(ui, None, &probers, &self.needs, &mut self.observed).await;
+        }
+    }
+
     /// Transfers the leadership of every group that this node leads, and waits for each new leader.
     pub(crate) async fn hand_over(
         &mut self,

@@ -2,6 +2,7 @@
 //!
 //! Also holds the helpers that validate and write an edited inventory for other commands.
 
+pub(crate) mod candidates;
 pub(crate) mod drain;
 pub(crate) mod handover;
 pub(crate) mod remove;

@@ -53,6 +53,7 @@ async fn retire_node(ui: &Ui, workspace: &mut Workspace, args: &RemoveArgs) -> R
     let leaving = inspect_node_at(workspace, &args.name, args.ssh_host.as_deref(), &reporter).await;
     reporter.finish();
     let mut leaving = leaving?;
+    leaving.wait_for_successor(ui).await;
     leaving.check_can_stop()?;
     ui.print(&leaving.describe_removal())?;
     let pending = unrelated_pending_changes(ui, workspace, &leaving).await?;

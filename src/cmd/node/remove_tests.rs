@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use serde_json::json;
+
 use super::*;
 use crate::cmd::tests::{TestProject, converged_sections, fake_host_with, quiet_ui};
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
+use crate::component::patroni::facts::PatroniFact;
 use crate::exec::HostResults;
-use crate::facts::{Fact, Facts};
+use crate::facts::{Fact, Facts, Needs};
 use crate::plan::ObservedState;
 use crate::registry::services::ServiceFacts;
 use crate::transport::Connection;
@@ -84,4 +87,35 @@ fn server_needed_for_k3s_quorum_cannot_be_removed() {
         refused.message,
         "n1 cannot be stopped now: K3s etcd would lose quorum: 2 of 3 members healthy, 2 required"
     );
+}
+
+#[tokio::test]
+async fn a_leaving_primary_probes_again_if_its_replica_has_not_published_its_lag() {
+    for (name, lag, probes_again) in
+        [("n1", json!("unknown"), true), ("n1", json!(0), false), ("n2", json!("unknown"), false)]
+    {
+        let cluster = json!({"members": [
+            {"name": "n1", "role": "leader", "state": "running", "timeline": 2},
+            {"name": "n2", "role": "replica", "state": "streaming", "timeline": 2, "lag": lag},
+        ]});
+        let member = json!({"state": "running", "timeline": 2, "replication_state": "streaming"});
+        let patroni =
+            PatroniFact { has_data: true, member: Some(member), cluster: Some(cluster), config: None };
+        let mut facts = Facts::default();
+        facts.services.patroni = Some(Fact::Present(patroni));
+        let replica = FakeConnection::new("n2");
+        let mut leaving = LeavingNode {
+            name,
+            members: Vec::new(),
+            units: Vec::new(),
+            reached: HostResults {
+                ok: [("n2".to_owned(), Arc::new(Connection::Fake(replica.clone())))].into(),
+                failed: BTreeMap::new(),
+            },
+            needs: [("n2".to_owned(), Needs::default())].into(),
+            observed: ObservedState::new([("n2".to_owned(), facts)].into(), BTreeMap::new(), 1),
+        };
+        leaving.wait_for_successor(&quiet_ui()).await;
+        assert_eq!(!replica.calls().is_empty(), probes_again, "{name} leaves, and the lag is {lag}");
+    }
 }
