@@ -42,19 +42,31 @@ impl Secrets {
     pub fn sensitive_values(&self) -> Vec<(String, String)> {
         let values = self.values.iter().map(|(name, value)| (name.clone(), value.clone()));
         let key = self.ca_key_parts.iter().map(|line| ("authority_key".to_owned(), line.clone()));
-        values.chain(self.previous.iter().cloned()).chain(key).collect()
+        let parts = |(name, value): (String, String)| {
+            secret_parts(&value).into_iter().map(move |part| (name.clone(), part))
+        };
+        values.chain(self.previous.iter().cloned()).flat_map(parts).chain(key).collect()
     }
 }
 
-/// Returns the private part of each PEM-encoded PKCS #8 P-256 key, which ends at the 26th character
-/// of the second line. The rest is the public key, which certificates also contain.
-fn private_key_parts(keys: &str) -> Vec<String> {
+/// Returns the parts of a stored value that are secret. Certificates and the delimiters of PEM are public.
+fn secret_parts(value: &str) -> Vec<String> {
+    if value.starts_with("-----BEGIN") { private_key_parts(value) } else { vec![value.to_owned()] }
+}
+
+/// Returns text from the private part of each PEM-encoded PKCS #8 key. The public part is omitted, because
+/// certificates also contain it.
+fn private_key_parts(pem: &str) -> Vec<String> {
     let private_part = |key: &str| {
-        let mut lines = key.lines().skip(1);
-        let (first, second) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
-        [first.to_owned(), second.chars().take(26).collect()]
+        let lines: Vec<&str> = key.lines().skip(1).take_while(|line| !line.starts_with("-----")).collect();
+        match lines[..] {
+            // A P-256 key starts with its private part, and an RSA key ends with it.
+            [first, second, _] => vec![first.to_owned(), second.chars().take(26).collect()],
+            [.., line, _] | [line] => vec![line.to_owned()],
+            [] => Vec::new(),
+        }
     };
-    keys.split("-----BEGIN").skip(1).flat_map(private_part).collect()
+    pem.split("-----BEGIN").filter(|block| block.contains("PRIVATE KEY")).flat_map(private_part).collect()
 }
 
 /// A temporary directory that holds an operator's files and hacluster's journals.

@@ -3,9 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use crate::command::{Result, ensure};
+use crate::operator_dir::read;
 use crate::runner::{Drill, Tier};
 use crate::secret_scanner::SecretScanner;
 use crate::stage::{Stage, StartState};
+use crate::test_certificate::TestCertificate;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "secrets-stay-secret",
@@ -17,9 +19,22 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: check_for_leaks,
 }];
 
+/// Stores a certificate and its key, of which the scanner must search only for the key.
+fn store_certificate(stage: &mut Stage) -> Result {
+    let dir = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let tls = TestCertificate::new(dir.path(), "scan", "DNS:scan.example")?;
+    for (name, file, is_secret) in [("scan-crt", &tls.certificate, false), ("scan-key", &tls.key, true)] {
+        stage.hacluster_with_stdin(&["secrets", "set", name], &read(file)?)?.ok()?;
+        let is_searched = stage.secrets()?.sensitive_values().iter().any(|(other, _)| other.ends_with(name));
+        ensure!(is_searched == is_secret, "the scanner searches for {name}: {is_searched}");
+    }
+    Ok(())
+}
+
 fn check_for_leaks(stage: &mut Stage) -> Result<String> {
     let secret_count = stage.secrets()?.sensitive_values().len();
     ensure!(secret_count > 7, "only {secret_count} values in secrets.toml");
+    store_certificate(stage)?;
     // These commands print cluster details, so they are the most likely to leak a secret.
     for args in [
         &["render", "patroni/config.yml.j2", "--host", "node1"][..],
