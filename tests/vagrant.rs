@@ -12,14 +12,14 @@ fn root() -> &'static Path {
 }
 
 /// Evaluates the Vagrantfile for an operator with the public key `key`, and returns one setting per
-/// line.
+/// line. KVM is turned off, so that the result is the same on every machine.
 fn vagrant_settings(inventory: &Path, key: &str) -> String {
     let home = tempfile::tempdir().unwrap();
     fs::create_dir(home.path().join(".ssh")).unwrap();
     fs::write(home.path().join(".ssh/id_ed25519.pub"), key).unwrap();
     let mut ruby = Command::new("ruby");
     ruby.arg(root().join("tests/vagrant/record.rb")).arg(root().join("vagrant/Vagrantfile"));
-    ruby.env_remove("VAGRANT_BOX");
+    ruby.env_remove("VAGRANT_BOX").env("VAGRANT_KVM", "0");
     let output = ruby.env("HOME", home.path()).env("HACLUSTER_FILE", inventory).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
@@ -65,4 +65,10 @@ fn the_default_box_is_the_local_file_that_the_box_script_builds() {
     let url = output.lines().find_map(|line| line.strip_prefix("vm box_url= file://"));
     assert!(url.is_some_and(|path| path.ends_with("/vagrant/hacluster.box")), "{output}");
     assert!(output.lines().any(|line| line == "vm box= hacluster"), "{output}");
+}
+
+#[test]
+fn kvm_can_be_turned_off() {
+    let output = vagrant_settings(&root().join("vagrant/cluster.toml"), "ssh-ed25519 AAAA operator");
+    assert!(output.lines().any(|line| line.ends_with("driver= qemu")), "{output}");
 }
