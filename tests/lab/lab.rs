@@ -161,7 +161,7 @@ impl Lab {
         })
     }
 
-    /// Returns the recent etcd, Patroni, keepalived and K3s logs and the failed units of every host,
+    /// Returns the recent service logs, Kubernetes warnings and failed units of every host,
     /// for the report of a failed drill.
     pub fn recent_logs(&self) -> String {
         let script =
@@ -170,6 +170,8 @@ impl Lab {
             journalctl --no-pager -q -o short-precise -n 15 -u patroni
             journalctl --no-pager -q -o short-precise -n 8 -u keepalived
             journalctl --no-pager -q -o short-precise -n 15 -u k3s
+            journalctl --no-pager -q -o short-precise -n 8 -u lab-speaker
+            timeout 8 kubectl events -A --types=Warning | tail -n 12
             systemctl --failed --no-legend --plain | sed 's/^/failed unit: /'";
         let script = format!("{{ {script}; }} 2>/dev/null | cut -c-240");
         let tail = |host: &str| match self.try_sh(host, seconds(20), &script) {

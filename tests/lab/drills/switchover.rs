@@ -32,8 +32,8 @@ pub const DRILLS: &[Drill] = &[
     }),
 ];
 
-/// The longest acceptable median downtime, in seconds. The limit detects two regressions: etcd
-/// requests that wait for acknowledgements add 0.3 s, and Patroni's sleep adds 1 s.
+/// The longest acceptable median downtime, in seconds. A switchover that has to wait for Patroni's sleep
+/// takes 1 s longer.
 const MAX_DOWNTIME_SECS: f64 = 1.0;
 /// The longest acceptable wait for a pooled client, in seconds. A client typically waits 2 s, or
 /// 2.9 s while a second lab is running.

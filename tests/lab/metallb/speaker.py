@@ -38,6 +38,8 @@ class ArpResponder:
         self.socket.sendto(packet, (INTERFACE, ARP_ETHERTYPE, 0, 0, target_mac))
 
     def announce(self, addresses):
+        if addresses != self.addresses:
+            print(f"announcing {sorted(addresses)}", flush=True)
         self.addresses = addresses
         for address in addresses:
             self.send(ARP_REQUEST, address, BROADCAST, socket.inet_aton(address))
