@@ -149,3 +149,10 @@ fn synchronous_replication_limits_the_survivable_losses() {
     assert_eq!(outcome_without(&project, "node1,node2", "PostgreSQL"), blocked);
     assert!(project.run(&["explain", "faults"]).out.contains(blocked));
 }
+
+#[test]
+fn a_long_election_timeout_raises_the_predicted_downtime() {
+    let project = TestProject::new(&VALID_INVENTORY.replace("[etcd]\n", "[etcd]\nelection_timeout = 5000\n"));
+    let output = project.run(&["explain", "faults"]).out;
+    assert!(output.contains("25 to 35 s, or up to 50 s if the etcd leader"), "{output}");
+}

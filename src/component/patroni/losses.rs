@@ -14,6 +14,8 @@ const PROMOTION_SECONDS: u32 = 5;
 /// etcd holds an election and then restarts the key's TTL. Downtime was measured at 30.0 s with a
 /// TTL of 20, and 40.7 s with 30.
 const ETCD_ELECTION_SECONDS: u32 = 11;
+/// The longest election timeout that `ETCD_ELECTION_SECONDS` covers, in milliseconds.
+const MEASURED_ELECTION_TIMEOUT: u32 = 2000;
 
 fn ttl(inventory: &Inventory) -> u32 {
     inventory.postgres.ttl.map_or(inventory.postgres.preset.timing().ttl, |seconds| seconds.0)
@@ -21,7 +23,10 @@ fn ttl(inventory: &Inventory) -> u32 {
 
 /// Returns the longest write downtime in seconds, provided that another member can be promoted.
 pub(crate) fn max_downtime_seconds(inventory: &Inventory) -> u32 {
-    ttl(inventory) + ETCD_ELECTION_SECONDS
+    // An election starts within two timeouts, and the new leader extends every lease by a third one.
+    let excess =
+        inventory.etcd.election_timeout.unwrap_or_default().0.saturating_sub(MEASURED_ELECTION_TIMEOUT);
+    ttl(inventory) + ETCD_ELECTION_SECONDS + excess.saturating_mul(3).div_ceil(1000)
 }
 
 fn runs_postgres(host: &Host) -> bool {
