@@ -47,6 +47,16 @@ writes() {
     eventually hacluster status
 }
 
+# A client that HAProxy kept waiting would time out instead.
+no_primary() {
+    lab sh nas ip route add blackhole 192.168.15.101
+    eventually prints 0 'active_servers{proxy="leader"} 0' lab sh nas curl -s http://127.0.0.1:8404/metrics
+    prints 2 'server closed the connection' lab sh nas 'PGCONNECT_TIMEOUT=2 psql -X -h 127.0.0.1 -p 5000'
+    lab sh nas ip route del blackhole 192.168.15.101
+    eventually routes write node1
+    eventually hacluster status
+}
+
 pgcat() {
     lab sh nas 'bash -s' <"$here/pgcat_image.sh"
     printf '[pgcat]\nimage = "example.org/pgcat:1"\n' >>cluster.toml
@@ -61,6 +71,6 @@ pgcat() {
     eventually routes pgcat node3
 }
 
-(($#)) || set -- install reads writes pgcat
+(($#)) || set -- install reads writes no_primary pgcat
 run_phases "$@"
 echo 'reads stayed in the site, and writes were refused while two members claimed to be the primary'
