@@ -92,17 +92,17 @@ agree() {
     local tool
     for tool in ansible mitogen; do
         [[ $(grep -c 'changed=0 .*unreachable=0 .*failed=0' "$OUT/log/$tool") == 4 ]] ||
-            stop "$tool does not find its work done: see $OUT/log/$tool"
+            stop "$tool reports changes on converged hosts: see $OUT/log/$tool"
     done
     # The columns of pyinfra's summary are hosts, success, error and no change.
     grep -qE 'Grand total +176 +- +- +176' "$OUT/log/pyinfra" ||
-        stop "pyinfra does not find its work done: see $OUT/log/pyinfra"
+        stop "pyinfra reports changes on converged hosts: see $OUT/log/pyinfra"
 }
 
 # Checks that hacluster still finds nothing to change.
 still_done() {
     hac "$OUT/work-4-44" plan --detailed-exitcode >"$OUT/log/still" ||
-        stop "another's work is not the same: see $OUT/log/still"
+        stop "the other tool gives a different result: see $OUT/log/still"
 }
 
 # Compares the first apply, with only the packages installed, with a script that makes the same

@@ -10,12 +10,6 @@ declare -A STACK_MEMBERS=([node1]=node1:2481 [node2]=node2:2481 [node3]=node3:24
 STACK_CLUSTER=node1=https://192.168.15.101:2480,node2=https://192.168.15.102:2480,node3=https://192.168.15.103:2480
 STACK_CLUSTER+=,nas-a=https://192.168.15.50:2480,nas-b=https://192.168.15.50:2490
 STACK_VIP=192.168.15.200
-STACK_PATHS=(
-    etc/hosts etc/hacluster etc/patroni etc/keepalived etc/default/chrony etc/chrony/conf.d
-    etc/security/limits.d/60-hacluster.conf etc/systemd/system/etcd-patroni@.service
-    etc/systemd/system/patroni.service.d etc/systemd/system/chrony.service.d etc/systemd/system/keepalived.service.d usr/local/libexec/hacluster
-    etc/systemd/system/{etcd-leader,patroni-hand-back}.{service,timer} usr/local/sbin/{etcd-leader,patroni-hand-back}
-)
 
 part_stack() {
     local round
@@ -32,23 +26,28 @@ part_stack() {
         lab reset >>"$OUT/log/lab"
         measure stack-by-hand stack_by_hand
         ((round > 1)) || hac "$STACK" plan --detailed-exitcode >"$OUT/log/stack-plan" ||
-            stop "by hand comes out otherwise: see $OUT/log/stack-plan"
+            stop "the manual install gives a different result: see $OUT/log/stack-plan"
         ((round == ROUNDS_STACK)) || lab reset >>"$OUT/log/lab"
     done
 }
 
 secret_of() { sed -n "s/^\"$1\" = \"\(.*\)\"$/\1/p" "$STACK/secrets.toml"; }
 
+# resources_of HOST KINDS: prints the names of a host's resources whose kind matches the regular expression KINDS.
+resources_of() {
+    lab sh "$1" cat /var/lib/hacluster/ledger.json | jq -r '.resources | keys[]' | sed -En "s/^$1\/($2)://p" | tr '\n' ' '
+}
+
 write_stack_by_hand() {
-    local host address packages
+    local host address packages paths
     for host in "${STACK_HOSTS[@]}"; do
         address=${STACK_ADDRESS[$host]}
-        packages=$(lab sh "$host" cat /var/lib/hacluster/ledger.json |
-            jq -r '.resources | keys[]' | sed -n "s/^$host\/package://p" | tr '\n' ' ')
+        packages=$(resources_of "$host" package)
+        paths="/etc/hacluster /etc/patroni $(resources_of "$host" 'file|block')"
         {
             printf 'members="%s" cluster=%s packages="%s"\n' "${STACK_MEMBERS[$host]}" "$STACK_CLUSTER" "$packages"
             say "files() { base64 -d <<'END' | tar -xp -C /"
-            lab sh "$host" "cd / && tar -c --ignore-failed-read ${STACK_PATHS[*]} etc/sysctl.d/60-hacluster-*" 2>/dev/null | base64
+            lab sh "$host" "tar -c --hard-dereference $paths" 2>>"$OUT/log/lab" | base64
             printf 'END\n}\n'
             cat "$BENCH/stack/members.sh"
         } >"$STACK/members/$address"

@@ -15,6 +15,7 @@ useradd --system --no-create-home --home-dir /nonexistent --shell /usr/sbin/nolo
 install -d -m 0700 -o etcd -g etcd /var/lib/etcd-patroni
 install -d -o postgres -g postgres /var/lib/postgresql/17
 files
+[ -e /usr/sbin/policy-rc.d ] || ln -s /usr/local/sbin/hacluster-policy-rc.d /usr/sbin/policy-rc.d
 systemctl daemon-reload
 # A container can set only the net.* parameters.
 sysctl -q --system || true

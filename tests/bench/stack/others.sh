@@ -7,6 +7,9 @@ until curl -s -m 1 --cacert /etc/patroni/tls/ca.crt https://127.0.0.1:8008/patro
     grep -qE '"role": "primary"|"replication_state": "streaming"'; do sleep 0.1; done
 systemctl --quiet enable keepalived
 systemctl restart keepalived
-for timer in etcd-leader patroni-hand-back; do
+# Without this marker, hacluster would restart keepalived again.
+install -d -m 0700 /var/lib/hacluster
+touch /var/lib/hacluster/keepalived-restarted
+for timer in etcd-leader patroni-hand-back patroni-wake-replica; do
     [ ! -e "/etc/systemd/system/$timer.timer" ] || systemctl --quiet enable --now "$timer.timer"
 done
