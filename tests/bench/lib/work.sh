@@ -65,6 +65,8 @@ write_inventory() {
     cat <<END
 [cluster]
 name = "bench"
+# The workload replaces the base playbook, and is not a copy of it.
+acknowledged_warnings = ["HAC-W151"]
 
 [network]
 subnet      = "$SUBNET"
