@@ -51,6 +51,12 @@ fn check_spreading(stage: &Stage) -> Result {
     Ok(())
 }
 
+fn check_stalled_ingress_stays_ready(stage: &Stage) -> Result {
+    let node =
+        stage.lab.sh("node1", "kubectl -n ingress get pods -o 'jsonpath={.items[0].spec.nodeName}'")?;
+    stage.lab.sh(node.trim(), include_str!("../../apps/stall_ingress.sh")).map(drop)
+}
+
 fn check_rollback(stage: &mut Stage) -> Result {
     stage.workdir.edit("[app]\n", "[app]\nstart_timeout = 40\n")?;
     change_tag(stage, "api", "1.1", "crashing")?;
@@ -84,6 +90,7 @@ pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     site.wait_for_page(stage, "/", "1.1")?;
     apply(stage)?;
     check_spreading(stage)?;
+    check_stalled_ingress_stays_ready(stage)?;
     let recovery = faults::cut_all_power(stage, site)?;
     stage.expect_converged()?;
     Ok(format!("applied in {took} s; 0 of {requests} requests failed in releases; power cut: {recovery} s"))
