@@ -25,7 +25,8 @@ fn a_repository_host_takes_the_backups_of_all_members() {
     let repository_conf = cluster.file_text(&format!("nas/{CONF}"));
     for line in [
         "repo1-path=/srv/backups/postgres",
-        "pg1-host=192.168.15.101",
+        "pg2-host=192.168.15.101",
+        "pg4-host=192.168.15.103",
         "tls-server-auth=node3=cold,cold-timescaledb",
     ] {
         assert!(repository_conf.lines().any(|own| own == line), "{repository_conf}");
@@ -34,6 +35,25 @@ fn a_repository_host_takes_the_backups_of_all_members() {
     assert!(member.contains("repo1-host=192.168.15.50\n") && !member.contains("cipher"), "{member}");
     let timer = |host| has_resource(&cluster, &format!("{host}/unit:pgbackrest-full.timer"));
     assert!(timer("nas") && !timer("node1"));
+}
+
+/// pgBackRest refuses `archive-push`, `archive-get` and `restore` unless `pg1` is local.
+#[test]
+fn the_first_instance_of_every_member_is_its_own() {
+    for keeper in ["node1", "node2", "nas"] {
+        let cluster = lab_with_backup(&format!("[backup]\nhost = \"{keeper}\"\n\n[s3]\nenabled  = false\n"));
+        for host in ["node1", "node2", "node3", "nas"] {
+            let conf = cluster.file_text(&format!("{host}/{CONF}"));
+            let stanza = conf.split("\n[").find(|section| section.starts_with("cold]")).unwrap();
+            assert!(stanza.contains("\npg1-path=") && !stanza.contains("pg1-host"), "{host}: {conf}");
+            assert_eq!(
+                stanza.matches("-host=").count(),
+                if host == keeper { 3 } else { 0 },
+                "{host}: {conf}"
+            );
+            assert!(conf.contains("\narchive-async=y\n"), "{host}: {conf}");
+        }
+    }
 }
 
 #[test]

@@ -47,7 +47,11 @@ pub const DRILLS: &[Drill] = &[
     drill("restore-model-3", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 3))),
     Drill {
         tier: Tier::Quick,
-        ..drill("restore-listed-time", "the time that `backup list` prints restores its rows", listed_time)
+        ..drill(
+            "restore-listed-time",
+            "the backup host archives as the primary, and the time that `backup list` prints restores its rows",
+            listed_time,
+        )
     },
 ];
 
@@ -62,12 +66,23 @@ fn keeping_secrets(stage: &mut Stage, drill: fn(&mut Stage) -> Result<String>) -
 
 fn listed_time(stage: &mut Stage) -> Result<String> {
     enable_backups(stage)?;
+    promote(stage, "nas")?;
     insert(stage, "kept")?;
     let time = archived_time(stage, |stage| stage.expect(0, &["backup", "list"]))?;
     sleep(seconds(1));
     insert(stage, "removed")?;
     let restored = restore(stage, &[&time], "kept")?;
-    Ok(format!("restored to {time} in {:.0} s", restored.took.as_secs_f64()))
+    Ok(format!("nas archived as the primary; restored to {time} in {:.0} s", restored.took.as_secs_f64()))
+}
+
+/// Makes `host` the primary, unless it is already.
+fn promote(stage: &mut Stage, host: &str) -> Result {
+    if stage.cluster()?.wait_healthy(&HOSTS, seconds(120))? != host {
+        stage.expect(0, &["switchover", host])?;
+    }
+    let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
+    ensure!(leader == host, "{leader} is the primary instead of {host}");
+    Ok(())
 }
 
 /// Enables backups, waits for the first backups, and creates the table that `insert` fills.
