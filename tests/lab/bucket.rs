@@ -4,6 +4,8 @@
 use std::fs;
 use std::path::Path;
 
+use serde_json::json;
+
 use crate::command::{Result, RunningCommand, TimedCommand, wait_for};
 use crate::lab::{HOSTS, repository_root, seconds};
 use crate::stage::Stage;
@@ -17,6 +19,8 @@ const ENDPOINT: &str = "192.168.15.1:8333";
 /// The endpoint of the overloaded server or of the slow proxy, while a drill runs either.
 pub const FAULTY_ENDPOINT: &str = "192.168.15.1:8334";
 const CREDENTIALS: [&str; 2] = ["lab-access-key", "lab-secret-key"];
+/// The credentials of an account that may list and read buckets, but not write to them.
+const READER_CREDENTIALS: [&str; 2] = ["lab-reader-key", "lab-reader-secret"];
 
 /// A running S3 server, which is stopped when this value is dropped.
 #[derive(Debug)]
@@ -34,11 +38,12 @@ impl S3Server {
         let _ = fs::remove_dir_all(&dir);
         fs::create_dir_all(dir.join("data")).map_err(|e| e.to_string())?;
         let tls = TestCertificate::new(&dir, "bucket", &format!("IP:{ADDRESS}"))?;
-        let [access, secret] = CREDENTIALS;
-        let login = format!(
-            r#"{{"identities": [{{"name": "lab", "credentials": [{{"accessKey": "{access}", "secretKey": "{secret}"}}], "actions": ["Admin"]}}]}}"#
-        );
-        stage.workdir.write("bucket/login.json", &login)?;
+        let identity = |name: &str, [access, secret]: [&str; 2], actions: &[&str]| json!({ "name": name, "credentials": [{ "accessKey": access, "secretKey": secret }], "actions": actions });
+        let identities = [
+            identity("lab", CREDENTIALS, &["Admin"]),
+            identity("reader", READER_CREDENTIALS, &["Read", "List"]),
+        ];
+        stage.workdir.write("bucket/login.json", &json!({ "identities": identities }).to_string())?;
         let path_of = |name: &str| dir.join(name).to_string_lossy().into_owned();
         // The server's parts connect through sockets in /tmp, which the server of another lab would take over.
         let args = [
@@ -117,7 +122,13 @@ impl S3Server {
     pub fn add_to_inventory(stage: &Stage) -> Result {
         let table = format!("[s3]\nendpoint = \"{ENDPOINT}\"");
         stage.workdir.edit("[s3]\nenabled  = false\nendpoint = \"s3.example.org\"", &table)?;
-        for (name, value) in ["s3-access-key", "s3-secret-key"].into_iter().zip(CREDENTIALS) {
+        Self::set_credentials(stage, true)
+    }
+
+    /// Stores the credentials of an account that can write to buckets, or of one that cannot.
+    pub fn set_credentials(stage: &Stage, can_write: bool) -> Result {
+        let credentials = if can_write { CREDENTIALS } else { READER_CREDENTIALS };
+        for (name, value) in ["s3-access-key", "s3-secret-key"].into_iter().zip(credentials) {
             let set = stage.workdir.hacluster(&stage.lab, seconds(20), &["secrets", "set", name]);
             set.stdin(value).run()?.ok()?;
         }

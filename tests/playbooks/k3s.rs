@@ -111,6 +111,14 @@ fn a_node_needs_the_memory_cgroup() {
 }
 
 #[test]
+fn the_bucket_keeps_the_snapshots_of_every_server() {
+    let cluster = k3s_cluster("[k3s]\n", "[s3]\nendpoint = 's3.example.org'\nbucket = 'kube'\n[k3s]\n");
+    let config = cluster.file_text("node1/file:/etc/rancher/k3s/config.yaml");
+    assert!(config.contains("\netcd-snapshot-retention: 48\n"), "{config}");
+    assert!(config.contains("\netcd-s3-retention: 144\n"), "{config}");
+}
+
+#[test]
 fn coredns_is_scaled_unless_it_is_disabled() {
     let is_scaled =
         |cluster: Cluster| cluster.resources.iter().any(|r| r.id == "cluster/command:coredns-replicas");

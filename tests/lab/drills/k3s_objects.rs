@@ -3,6 +3,7 @@
 //! It uses the real K3s if the lab's artifacts include it, and otherwise the stand-in in
 //! `tests/lab/k3s`.
 
+use crate::bucket::S3Server;
 use crate::command::{Result, ensure};
 use crate::kubernetes;
 use crate::lab::NODES;
@@ -16,7 +17,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
-    expected: "three servers form one cluster and an empty one joins; objects are planned, created, repaired and deleted",
+    expected: "three servers form one cluster and an empty one joins; objects are planned, created, repaired and deleted; a failed snapshot upload is reported",
     run: check_cluster_and_objects,
 }];
 
@@ -169,6 +170,26 @@ fn check_object_lifecycle(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
+/// Checks that a snapshot that the bucket rejects fails `apply`, and that `status` does not count it.
+fn check_snapshot_upload(stage: &mut Stage) -> Result {
+    let bucket = S3Server::start(stage)?;
+    S3Server::create_bucket(stage, "cold")?;
+    let table = "[s3]\nenabled  = false\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n\n[k3s]\n";
+    stage.workdir.edit("[k3s]\n", table)?;
+    S3Server::add_to_inventory(stage)?;
+    bucket.declare_ca(stage)?;
+    S3Server::set_credentials(stage, false)?;
+    let refused = stage.expect(1, &["apply", "--auto-approve"])?;
+    ensure!(refused.combined().contains("K3s did not upload its snapshot"), "{}", refused.describe());
+    let status = stage.hacluster(&["status"])?;
+    ensure!(status.stdout.contains("no snapshot in the bucket"), "{}", status.describe());
+    S3Server::set_credentials(stage, true)?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    let status = stage.expect(0, &["status"])?;
+    ensure!(status.stdout.contains("newest snapshot in the bucket is from"), "{}", status.describe());
+    Ok(())
+}
+
 fn check_cluster_and_objects(stage: &mut Stage) -> Result<String> {
     let servers = kubernetes::servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &[])?;
@@ -184,6 +205,7 @@ fn check_cluster_and_objects(stage: &mut Stage) -> Result<String> {
     let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
     ensure!(proof.trim() == "b", "node1 has another cluster: '{proof}'");
     check_object_lifecycle(stage)?;
+    check_snapshot_upload(stage)?;
     stage.expect(0, &["kubeconfig", "--merge", "--context", "own"])?;
     let config = read(&stage.workdir.path("home/.kube/config"))?;
     ensure!(

@@ -6,7 +6,7 @@ kube-controller-manager, and on hosts that can run containers also kube-schedule
 kubelet and kube-proxy. `lab kubernetes` installs the Kubernetes programs.
 
 `pod_network` replaces flannel, and the CoreDNS pod only sleeps. Agents, the Helm controller,
-secrets encryption, scheduled snapshots and S3 are not implemented."""
+secrets encryption, scheduled snapshots and their retention are not implemented."""
 import os
 import sys
 
@@ -28,5 +28,7 @@ match words:
         server.run()
     case ["etcd-snapshot", "save", *rest]:
         snapshot.save(rest[rest.index("--name") + 1])
+    case ["etcd-snapshot", "ls", *_]:
+        snapshot.show()
     case _:
         sys.exit(f"this stand-in for K3s does not know: {words}")

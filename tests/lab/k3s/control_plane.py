@@ -88,7 +88,7 @@ def deploy_coredns(config, client):
 
 
 def define_snapshot_files(client):
-    """Defines the resource in which K3s lists its snapshots. The list stays empty, as on a new K3s cluster."""
+    """Defines the resource in which K3s lists its snapshots."""
     columns = {"SnapshotName": ".spec.snapshotName", "Node": ".spec.nodeName", "Location": ".spec.location"}
     version = {
         "name": "v1",

@@ -36,7 +36,7 @@ table! {
         secrets_encryption: bool = true;
         /// cron schedule for snapshots of the K3s etcd
         snapshot_schedule: Cron = "0 * * * *".into();
-        /// number of etcd snapshots to keep
+        /// number of etcd snapshots to keep for each server
         snapshot_retention: u32 = 48;
         /// install the K3s images from an air-gap archive, for nodes without Internet access
         airgap: bool = false;

@@ -20,8 +20,9 @@ pub(crate) const ANNOUNCERS: &str =
 pub(crate) const CERTIFICATE: &str =
     "/apis/cert-manager.io/v1/namespaces/ingress/certificates/ingress?includeObject=Object";
 
-/// The API path of K3s's snapshot objects, one for each stored copy of a snapshot.
-pub(crate) const SNAPSHOTS: &str = "/apis/k3s.cattle.io/v1/etcdsnapshotfiles?includeObject=None";
+/// The API path of K3s's snapshot objects, one for each attempt to store a copy of a snapshot. Only
+/// the objects, not the table's columns, show reliably whether the attempt succeeded.
+pub(crate) const SNAPSHOTS: &str = "/apis/k3s.cattle.io/v1/etcdsnapshotfiles?includeObject=Object";
 
 /// The creation times of K3s's etcd snapshots, in Unix seconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -77,7 +78,10 @@ pub(crate) fn parse_fact(body: &str) -> KubernetesFact {
                 all.iter().filter(|[_, name, namespace]| (*name, *namespace) == ("traefik", "ingress"));
             fact.announcers = Some(traefik.map(|[node, ..]| (*node).to_owned()).collect());
         } else if let Some(all) = select_columns(&json, ["SnapshotName", "Location"]) {
-            fact.snapshots = Some(snapshot_times(&all));
+            let is_ready = |at: usize| json["rows"][at]["object"]["status"]["readyToUse"] == true;
+            let stored: Vec<_> =
+                all.into_iter().enumerate().filter(|(at, _)| is_ready(*at)).map(|(_, row)| row).collect();
+            fact.snapshots = Some(snapshot_times(&stored));
         } else if json["rows"][0]["object"]["kind"] == "Certificate" {
             let status = &json["rows"][0]["object"]["status"];
             fact.certificate = Some(CertificateTimes {
@@ -140,16 +144,18 @@ fn parse_timestamp(value: &Value) -> Option<u64> {
 mod tests {
     use super::*;
 
-    /// The input is a shortened response of K3s 1.36.
+    /// The input is a shortened response of K3s 1.36. A failed upload also has a location in the bucket.
     #[test]
-    fn local_and_uploaded_snapshots_are_distinguished() {
-        let row = |name: &str, location: &str| {
-            format!(r#"{{"cells": ["{name}", "node1", "{location}", "6000000", "5m"]}}"#)
+    fn local_uploaded_and_failed_snapshots_are_distinguished() {
+        let row = |name: &str, location: &str, is_ready: bool| {
+            let object = format!(r#"{{"status": {{"readyToUse": {is_ready}}}}}"#);
+            format!(r#"{{"cells": ["{name}", "node1", "{location}", "6000000", "5m"], "object": {object}}}"#)
         };
         let rows = [
-            row("etcd-snapshot-node1-1797850000", "file:///var/lib/rancher/k3s/server/db/snapshots/a"),
-            row("etcd-snapshot-node1-1797850000", "s3://cold/kube/k3s/a"),
-            row("kept-node2-1797857942.zip", "file:///var/lib/rancher/k3s/server/db/snapshots/b"),
+            row("etcd-snapshot-node1-1797850000", "file:///var/lib/rancher/k3s/server/db/snapshots/a", true),
+            row("etcd-snapshot-node1-1797850000", "s3://cold/kube/k3s/a", true),
+            row("kept-node2-1797857942.zip", "file:///var/lib/rancher/k3s/server/db/snapshots/b", true),
+            row("kept-node2-1797857942.zip", "s3://cold/kube/k3s/b", false),
         ];
         let heads = ["SnapshotName", "Node", "Location", "Size", "CreationTime"];
         let heads = heads.map(|name| format!(r#"{{"name": "{name}"}}"#)).join(", ");
