@@ -197,7 +197,13 @@ async fn connect_for_adoption(ui: &Ui, workspace: &Workspace) -> Result<Unlocked
 /// Resumes Patroni's automatic failover at the end of the adoption.
 async fn resume_failover(ui: &Ui, workspace: &Workspace, leader: &str) -> Result<(), Failure> {
     let resume = "patronictl -c /etc/patroni/config.yml resume --wait";
-    connect_for_adoption(ui, workspace).await?.run(leader, resume, COMMAND_TIMEOUT).await.map(drop)
+    let output = connect_for_adoption(ui, workspace).await?.run(leader, resume, COMMAND_TIMEOUT).await?;
+    // patronictl exits with status 0 if Patroni rejects the request.
+    match output.lines().find(|line| line.starts_with("Failed")) {
+        Some(cause) => Err(Failure::new(Reason::Host, format!("cannot enable failover: {cause}"))
+            .hint("run `hacluster maintenance off`")),
+        None => Ok(()),
+    }
 }
 
 /// Stores the existing superuser password, because applications may log in with it.

@@ -115,6 +115,20 @@ fn patronictl(call: &str) -> String {
     format!("patronictl -c /etc/patroni/config.yml {call} 2>&1")
 }
 
+/// Returns a script that runs the `patronictl reinit` in `call`, and fails unless the replica then runs.
+fn reinit_script(workspace: &Workspace, member: &str, call: &str) -> String {
+    let host = workspace.hosts.iter().find(|host| host.name == member);
+    let address = host.map(|host| host.address.to_string()).unwrap_or_default();
+    format!(
+        "output=$({})\nprintf '%s\\n' \"$output\"\ncase $output in *Success*) ;; *) exit 1 ;; esac\n\
+         member={} url=https://{address}:{}/patroni\n{}",
+        patronictl(call),
+        quote(member),
+        workspace.inventory.postgres.rest_port,
+        include_str!("wait_for_replica.sh")
+    )
+}
+
 /// A request to Patroni, with its confirmation prompt and success message.
 struct PatroniRequest {
     /// The command with its resolved arguments, as shown by the lock and the history.
@@ -176,7 +190,8 @@ impl LeaderAction<'_> {
                     workspace.name()
                 ));
                 let (label, done) = (format!("reinit {name}"), format!("Reinitialized {name}"));
-                PatroniRequest { question, ..PatroniRequest::patronictl(label, &call, done) }
+                let script = reinit_script(workspace, name, &call);
+                PatroniRequest { question, script, ..PatroniRequest::patronictl(label, &call, done) }
             }
             Self::Maintenance(MaintenanceCommand::On { minutes }) => {
                 let first = minutes.map_or_else(String::new, |minutes| format!("for {minutes} minutes, or "));

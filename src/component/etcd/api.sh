@@ -54,11 +54,11 @@ etcd_curl() {
 }
 
 # etcd_call PATH BODY: stores the response in etcd_answer, and fails if it is an error. Errors start
-# with "error" in the upstream gateway and with "code" in Debian's.
+# with "error" in the upstream gateway and with "code" in Debian's, or are plain text.
 etcd_call() {
     etcd_answer=$(printf %s "$2" | etcd_curl "$1") || return 1
     case $etcd_answer in
-    '{"error":'* | '{"code":'*) return 1 ;;
+    '{"error":'* | '{"code":'* | [!\{]*) return 1 ;;
     esac
 }
 
