@@ -63,7 +63,10 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
 }
 
 pub(super) async fn discard(session: &mut Session<'_>, args: &RestoreArgs) -> Result<Exit, Failure> {
-    let (all, warnings) = (kept_directories(session), absent_warnings(session));
+    let (mut all, warnings) = (kept_directories(session), absent_warnings(session));
+    for (member, state) in session.members.states.iter().enumerate() {
+        all.extend(state.partly_discarded.iter().map(|slot| (slot.clone(), member)));
+    }
     if all.is_empty() {
         session.ui.print_success(&format!("There are no data directories kept by restores.\n{warnings}"))?;
         return Ok(Exit::Clean);

@@ -42,21 +42,15 @@ pub(super) async fn restore(
     session.ui.json(
         &json!({ "type": "restored_beside", "host": host, "port": port, "target": resolved.argument }),
     )?;
+    let is_root = session.workspace.hosts.iter().any(|node| node.name == host && node.ssh_user == "root");
+    let as_postgres = if is_root { "runuser -u postgres --" } else { "sudo -u postgres" };
+    // Through a pipe, psql would commit the first part of a dump that fails.
     session.ui.print_success(&format!(
-        "{host} runs a copy of the data at {target}.\nTo copy a table back, run this there as postgres:\n  \
-         pg_dump -p {port} -t TABLE DATABASE | psql -h {} -p {} -U OWNER DATABASE\n\
-         `systemctl stop postgres-beside` removes the copy.\n",
-        client_address(session),
-        session.instance.port,
+        "{host} runs a copy of the data at {target}.\nTo copy a dropped table back:\n  \
+         hacluster ssh {host} -- {as_postgres} pg_dump -p {port} -t TABLE DATABASE >TABLE.sql && \
+         hacluster psql{} -- -1 -v ON_ERROR_STOP=1 -f - DATABASE <TABLE.sql\n\
+         To remove the copy:\n  hacluster exec --on {host} -- systemctl stop postgres-beside\n",
+        session.instance.flag(),
     ))?;
     Ok(Exit::Clean)
-}
-
-/// Returns the address at which clients reach the live instance.
-fn client_address(session: &Session<'_>) -> String {
-    let vip = session.workspace.inventory.vip.database.filter(|_| session.instance.component().is_none());
-    let primary = session.members.states.iter().find(|state| state.is_primary);
-    let host =
-        primary.and_then(|primary| session.workspace.hosts.iter().find(|host| host.name == primary.host));
-    vip.or(host.map(|host| host.address)).map_or_else(|| "PRIMARY".to_owned(), |address| address.to_string())
 }

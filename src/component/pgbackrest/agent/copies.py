@@ -15,6 +15,8 @@ from .instance import Instance
 
 STAGING_SLOT = "restore"
 KEPT_PREFIX = "before-"
+# Marks the data directory of a slot whose deletion has begun.
+DISCARDED_PREFIX = "discarded-"
 
 
 def in_slot(location: Path, slot: str) -> Path:
@@ -51,20 +53,41 @@ def remove_tree(path: Path) -> None:
         shutil.rmtree(path)
 
 
-def kept_slots(data: Path) -> list[str]:
-    """Returns the slots of the kept copies, oldest first."""
-    return sorted(path.name[len(data.name) + 1 :] for path in data.parent.glob(f"{data.name}.{KEPT_PREFIX}*"))
+def sync_directory(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    os.fsync(descriptor)
+    os.close(descriptor)
+
+
+def list_slots(data: Path, prefix: str) -> list[str]:
+    """Returns the slots that begin with `prefix`, oldest first."""
+    return sorted(path.name[len(data.name) + 1 :] for path in data.parent.glob(f"{data.name}.{prefix}*"))
 
 
 def discard_slot(data: Path, slot: str) -> None:
-    for location in [*tablespaces(in_slot(data, slot)), data]:
+    """Deletes a copy, or finishes its deletion.
+
+    The data directory is renamed first, so that a partly deleted copy is never offered for an undo.
+    """
+    slot = slot.removeprefix(DISCARDED_PREFIX)
+    discarded = in_slot(data, DISCARDED_PREFIX + slot)
+    if in_slot(data, slot).exists():
+        remove_tree(discarded)
+        in_slot(data, slot).rename(discarded)
+        sync_directory(data.parent)
+    for location in tablespaces(discarded):
         remove_tree(in_slot(location, slot))
+    remove_tree(discarded)
 
 
 def clear_live_files(data: Path) -> None:
     """Empties a replica, so that Patroni clones it. A mount point is left alone."""
     if unmovable_location(data) is None:
         with as_postgres():
+            # Without pg_control, PostgreSQL cannot start on the files that an interruption leaves.
+            if (control := data / "global/pg_control").exists():
+                control.unlink()
+                sync_directory(control.parent)
             for entry in [entry for location in [*tablespaces(data), data] for entry in location.glob("*")]:
                 if entry.is_dir() and not entry.is_symlink():
                     shutil.rmtree(entry)
@@ -166,9 +189,7 @@ class Copy:
             if location not in own.values() and not location.exists():
                 make_directory(location)
         for parent in {target.parent for _, target in moves}:
-            descriptor = os.open(parent, os.O_RDONLY)
-            os.fsync(descriptor)
-            os.close(descriptor)
+            sync_directory(parent)
         kept = in_slot(live, keep_as)
         return kept if kept.exists() else None
 

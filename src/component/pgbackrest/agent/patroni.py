@@ -9,14 +9,16 @@ import json
 import os
 import ssl
 import time
+from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
 
 import yaml
 
-from host_agent.process import AgentError, Json, Progress, execute, sleep
+from host_agent.process import AgentError, Json, Progress, execute, sleep, wait_until
 
 CONFIG = "/etc/patroni/config.yml"
+DEFAULT_TTL = 30
 # Each describes the replaced data, and would keep the restored member from becoming the leader.
 STALE_KEYS = ["leader", "status", "sync", "history", "failover", "failsafe"]
 
@@ -62,7 +64,8 @@ class Patroni:
             raise OSError(f"{server}: {answer.get('message', response.reason)}")
         return answer
 
-    def _transaction(self, operations: list[Json]) -> list[Json]:
+    def _transaction(self, operations: list[Json], conditions: Sequence[Json] = ()) -> Json:
+        """Returns etcd's response. The operations run only if all conditions hold."""
         etcd = self.config["etcd3"]
         login = {"name": etcd["username"], "password": etcd["password"]}
         # This host's own member is tried first, because it cannot be switched off.
@@ -71,8 +74,7 @@ class Patroni:
         for endpoint in sorted(etcd["hosts"], key=lambda endpoint: not endpoint.startswith(own)):
             try:
                 token = self._request(endpoint, "/v3/auth/authenticate", login)["token"]
-                answer = self._request(endpoint, "/v3/kv/txn", {"success": operations}, token)
-                return list(answer["responses"])
+                return self._request(endpoint, "/v3/kv/txn", {"compare": conditions, "success": operations}, token)
             except OSError as error:
                 failure = error
         raise AgentError(f"etcd is unavailable, so Patroni cannot elect a leader: {failure}")
@@ -80,16 +82,26 @@ class Patroni:
     def _key(self, name: str) -> str:
         return encode(f"{self.config['namespace'].rstrip('/')}/{self.config['scope']}/{name}".encode())
 
+    def _member_keys(self) -> Json:
+        return {"key": self._key("members/"), "range_end": self._key("members0")}
+
     def cluster(self) -> Json:
-        """Returns the leader, the running members, and whether failover is paused."""
-        members = {"key": self._key("members/"), "range_end": self._key("members0")}
-        ranges = [{"key": self._key("leader")}, {"key": self._key("config")}, members]
-        answers = self._transaction([{"request_range": keys} for keys in ranges])
-        leader, config, running = (answer["response_range"].get("kvs", []) for answer in answers)
+        """Returns the leader, the registered members, and whether failover is paused."""
+        ranges = [{"key": self._key("leader")}, {"key": self._key("config")}, self._member_keys()]
+        answer = self._transaction([{"request_range": keys} for keys in ranges])
+        leader, config, members = (one["response_range"].get("kvs", []) for one in answer["responses"])
+        settings = json.loads(base64.b64decode(config[0]["value"])) if config else {}
+        states = {
+            base64.b64decode(entry["key"]).decode().rpartition("/")[2]: json.loads(base64.b64decode(entry["value"]))
+            for entry in members
+        }
         return {
             "leader": base64.b64decode(leader[0]["value"]).decode() if leader else None,
-            "is_paused": any(json.loads(base64.b64decode(entry["value"])).get("pause") for entry in config),
-            "members": [base64.b64decode(entry["key"]).decode().rpartition("/")[2] for entry in running],
+            "is_paused": bool(settings.get("pause")),
+            "members": list(states),
+            "active": [name for name, member in states.items() if member.get("state") != "stopped"],
+            "ttl": int(settings.get("ttl", DEFAULT_TTL)),
+            "revision": int(answer["header"]["revision"]),
         }
 
     def has_other_leader(self) -> bool:
@@ -98,10 +110,27 @@ class Patroni:
         return False
 
     def reset_cluster(self, system_id: str) -> None:
-        """Prepares etcd for other data. Every member must be stopped."""
+        """Prepares etcd for other data. Fails without a change unless every member is stopped.
+
+        A member that has lost its connection to hacluster starts again with the old data, and may be
+        the primary by now. The keys of a Patroni that was killed expire, so they only delay the reset.
+        """
         deletions = [{"request_delete_range": {"key": self._key(name)}} for name in STALE_KEYS]
         identity = {"request_put": {"key": self._key("initialize"), "value": encode(system_id.encode())}}
-        self._transaction([*deletions, identity])
+        state = self.cluster()
+
+        def try_reset() -> bool:
+            state.update(self.cluster())
+            if state["leader"] or state["active"]:
+                return False
+            no_leader = {"key": self._key("leader"), "target": "CREATE", "result": "EQUAL", "create_revision": 0}
+            unchanged = {"target": "MOD", "result": "LESS", "mod_revision": state["revision"] + 1}
+            answer = self._transaction([*deletions, identity], [no_leader, self._member_keys() | unchanged])
+            return bool(answer.get("succeeded"))
+
+        if not wait_until(try_reset, state["ttl"] + 5, 1):
+            running = state["leader"] or ", ".join(state["active"]) or "a member"
+            raise AgentError(f"the switch was abandoned, because {running} is running with the previous data")
 
     def password_statements(self) -> str:
         """Returns SQL that gives the internal roles the passwords that Patroni uses now."""

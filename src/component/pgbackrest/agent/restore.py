@@ -41,7 +41,8 @@ class Restore:
             "free_bytes": copies.free_bytes(data),
             "free_bytes_beside": copies.free_bytes(Path(f"/var/lib/postgresql/{self.instance.version}")),
             "unmovable": unmovable and str(unmovable),
-            "kept": copies.kept_slots(data),
+            "kept": copies.list_slots(data, copies.KEPT_PREFIX),
+            "partly_discarded": copies.list_slots(data, copies.DISCARDED_PREFIX + copies.KEPT_PREFIX),
         }
 
     def cluster(self) -> Json | None:

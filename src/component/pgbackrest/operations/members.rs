@@ -28,6 +28,8 @@ pub(crate) struct MemberState {
     pub unmovable: Option<String>,
     /// The names under which earlier restores have kept old data directories, oldest first.
     pub kept: Vec<String>,
+    /// The names of the directories that an interrupted `--discard` has left.
+    pub partly_discarded: Vec<String>,
 }
 
 /// Patroni's view of the cluster.
