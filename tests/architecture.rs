@@ -168,6 +168,7 @@ fn read_only_commands_hold_no_writable_connection() {
                     | "connection/host_agent.rs"
                     | "component/alertmanager/operations.rs"
                     | "component/pgbackrest/operations/recovery_agent.rs"
+                    | "component/pgbackrest/operations/listing.rs"
                     | "component/pgbackrest/operations/newest_backup.rs"
                     | "component/pgbackrest/operations/session.rs"
                     | "component/postgres/operations/import/session.rs"

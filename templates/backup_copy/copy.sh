@@ -3,6 +3,8 @@
 set -eu
 files=/etc/pgbackrest/copy-$1
 work=$RUNTIME_DIRECTORY
+# The sourced file replaces this function, unless it comes from a user's copy of an earlier template.
+apply_retention() { pgbackrest "$@" expire; }
 # shellcheck source=/dev/null
 . "$files.sh"
 
@@ -48,5 +50,5 @@ for stanza in $stanzas; do
     done
     transfer copy --ignore-times "$work/$stanza" copy:
     # Adds the backups that only the copy still has to its index, and deletes the expired ones.
-    pgbackrest --config="$files.conf" --stanza="$stanza" expire
+    apply_retention --config="$files.conf" --stanza="$stanza"
 done

@@ -119,6 +119,7 @@ fn a_host_that_lost_its_backups_does_not_delete_their_copy() {
     assert!(script.starts_with("#!/bin/sh\n"), "{script}");
     let script = script.replace("/srv/backups/postgres", &path_of("own").to_string_lossy());
     fs::write(path_of("offsite"), script).unwrap();
+    fs::write(path_of("info"), INFO).unwrap();
     for (name, text) in [("rclone", RCLONE), ("pgbackrest", PGBACKREST)] {
         fs::write(path_of(name), text).unwrap();
         fs::set_permissions(path_of(name), fs::Permissions::from_mode(0o755)).unwrap();
@@ -158,29 +159,43 @@ case "$*" in
 *repo-ls*archive/*) cat "$HERE/archive" ;;
 *repo-ls*) echo backup.manifest ;;
 *verify) cat "$HERE/verify" ;;
+*" backup") ! rm "$HERE/lock" 2>/dev/null || exit 50 ;;
 esac
 "#;
-const INFO: &str = r#"[{"backup":[{"archive":{"start":"0000000100000000000000FE","stop":"0000000100000000000000FE"},"backrest":{"format":5,"version":"2.55.1"},"database":{"id":1,"repo-key":1},"label":"20200913-122640F","timestamp":{"start":1600000000,"stop":1600000004},"type":"full"}]}]"#;
+const INFO: &str = r#"[{"backup":[{"archive":{"start":"0000000100000000000000FE","stop":"0000000100000000000000FE"},"backrest":{"format":5,"version":"2.55.1"},"database":{"id":1,"repo-key":1},"label":"20200913-122640F","timestamp":{"start":1600000000,"stop":1600000004},"type":"full"}],"status":{"code":0}}]"#;
 const VALID_VERIFY_OUTPUT: &str = "  archiveId: 17-1, total WAL checked: 4, total valid WAL: 4\n  backup: 20200913-122640F, status: valid, total files checked: 9, total valid files: 9\n";
 
 /// Runs the repository host's backup script with the given WAL segments and `pgbackrest verify`
 /// output. Returns whether it succeeded, its output and the pgBackRest calls.
 fn run_backup_script(action: &str, archive: &[&str], verify: &str) -> (bool, String, String) {
+    run_script("backup", action, archive, &[("verify", verify)])
+}
+
+/// Runs a script in the repository host's `/etc/pgbackrest`. `responses` replace the files of the stub.
+fn run_script(
+    name: &str,
+    action: &str,
+    archive: &[&str],
+    responses: &[(&str, &str)],
+) -> (bool, String, String) {
     let dir = tempfile::tempdir().unwrap();
     let path_of = |name: &str| dir.path().join(name);
     let row = |name: &&str| format!("17-1/{}/{name}-c348.gz\n", &name[..16]);
-    let script = lab_with_backup("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n")
-        .file_text("nas/file:/etc/pgbackrest/backup");
+    fs::create_dir_all(path_of("own/backup/cold")).unwrap();
+    let script = lab_with_backup("[backup]\nhost = \"nas\"\noffsite = \"daily\"\n\n[s3]\n")
+        .file_text(&format!("nas/file:/etc/pgbackrest/{name}"))
+        .replace("/srv/backups/postgres", &path_of("own").to_string_lossy());
     let files = [
         ("backup", script.as_str()),
         ("info", INFO),
         ("archive", &archive.iter().map(row).collect::<String>()),
-        ("verify", verify),
+        ("verify", VALID_VERIFY_OUTPUT),
+        ("rclone", RCLONE),
         ("pgbackrest", PGBACKREST),
         ("sleep", "#!/bin/sh\n"),
         ("curl", "#!/bin/sh\n"),
     ];
-    for (name, text) in files {
+    for (name, text) in files.iter().chain(responses) {
         fs::write(path_of(name), text).unwrap();
         fs::set_permissions(path_of(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
@@ -244,6 +259,80 @@ fn old_backups_expire_only_if_a_valid_one_remains() {
         let expires_corrupt = log.contains("expire --set=20200913-122640F");
         assert_eq!(expires_corrupt, action == "expire" && removes, "{log}");
     }
+}
+
+const ARCHIVE: [&str; 1] = ["0000000100000000000000FE"];
+
+/// Returns the output of `pgbackrest info` for full backups, each with its age in days and whether it has
+/// page checksum errors. A backup's label is its age.
+fn info_of(backups: &[(i64, bool)]) -> String {
+    let backup = |(age, is_damaged): &(i64, bool)| {
+        serde_json::json!({
+            "label": format!("{age}F"), "type": "full", "database": { "id": 1 }, "error": is_damaged,
+            "error-list": if *is_damaged { vec!["base/5/16384"] } else { vec![] },
+            "archive": { "start": ARCHIVE[0], "stop": ARCHIVE[0] },
+            "timestamp": { "stop": jiff::Timestamp::now().as_second() - age * 86400 - 7200 },
+        })
+    };
+    let backups: Vec<_> = backups.iter().map(backup).collect();
+    serde_json::json!([{ "backup": backups, "status": { "code": 0 } }]).to_string()
+}
+
+#[test]
+fn a_backup_with_damaged_pages_fails_and_expires_nothing() {
+    let info = info_of(&[(40, false), (0, true)]);
+    for action in ["full", "diff", "verify"] {
+        let (succeeded, message, log) = run_script("backup", action, &ARCHIVE, &[("info", &info)]);
+        assert!(!succeeded && message.contains("0F has page checksum errors in base/5/16384"), "{message}");
+        assert!(!log.lines().any(|line| line.ends_with(" expire")), "{log}");
+    }
+    let conf = lab_with_backup("[backup]\nhost = \"nas\"\n[s3]\nenabled = false\n")
+        .file_text(&format!("nas/{CONF}"));
+    assert!(conf.contains("\nexpire-auto=n\n"), "{conf}");
+}
+
+/// pgBackRest keeps only the newest full backup from before the retention period of 30 days.
+#[test]
+fn a_damaged_backup_never_replaces_a_good_one_at_the_start_of_the_retention_period() {
+    let cases: [(&[(i64, bool)], Option<u32>); 4] = [
+        (&[(47, false), (40, false), (33, true), (0, false)], Some(41)),
+        (&[(47, false), (40, true), (33, false), (0, false)], None),
+        (&[(40, false), (20, true), (0, false)], None),
+        (&[(40, true), (33, true), (0, false)], None),
+    ];
+    for (backups, days) in cases {
+        for (script, action) in [("backup", "full"), ("backup", "expire"), ("offsite", "")] {
+            let (succeeded, message, log) =
+                run_script(script, action, &ARCHIVE, &[("info", &info_of(backups))]);
+            let last =
+                log.lines().last().filter(|line| succeeded && line.ends_with(" expire")).expect(&message);
+            let retention = last.split(' ').find_map(|word| word.strip_prefix("--repo1-retention-full="));
+            assert_eq!(retention.map(|days| days.parse().unwrap()), days, "{script} {action} {backups:?}");
+        }
+    }
+}
+
+#[test]
+fn only_superseded_damaged_backups_are_removed_early() {
+    let info = info_of(&[(28, true), (21, false), (14, true), (7, true), (0, true)]);
+    let (succeeded, message, log) = run_script("backup", "expire", &ARCHIVE, &[("info", &info)]);
+    let removed: Vec<_> = log.lines().filter_map(|line| Some(line.split_once("expire --set=")?.1)).collect();
+    assert!(succeeded && removed == ["14F", "7F"], "{message}{log}");
+}
+
+#[test]
+fn a_backup_waits_for_a_running_one() {
+    let (succeeded, message, log) = run_script("backup", "diff", &ARCHIVE, &[("lock", "")]);
+    assert!(succeeded && log.matches(" backup\n").count() == 2, "{message}{log}");
+}
+
+#[test]
+fn the_only_member_tests_its_own_backups() {
+    let text = "[cluster]\nname = \"one\"\nha = false\n[network]\nsubnet = \"10.0.0.0/24\"\n[postgres]\n\
+                [backup]\nhost = \"n1\"\ntest = \"daily\"\n[[node]]\nname = \"n1\"\naddress = \"10.0.0.1\"\n";
+    let cluster = Cluster::from_inventory(hacluster::inventory::parse("one.toml", text.as_bytes()).unwrap());
+    assert!(has_resource(&cluster, "n1/unit:pgbackrest-test.timer"));
+    assert!(cluster.file_text("n1/file:/etc/pgbackrest/tell").contains("\ntried cluster one\n"));
 }
 
 /// The plan distinguishes backups of this cluster's data from backups of another cluster.

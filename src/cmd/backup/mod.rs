@@ -4,13 +4,12 @@ pub(crate) mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
 use serde_json::json;
 
 use super::block_on;
 use crate::cli::{BackupCommand, Globals};
-use crate::component::pgbackrest::operations::recovery_agent;
-use crate::component::pgbackrest::{Backups, Catalog, Dumps, FILES, INFO_COMMAND, Instance, cluster_zone};
+use crate::component::pgbackrest::operations::listing::{self, Listing};
+use crate::component::pgbackrest::{DAMAGE_REMEDY, Dumps, FILES, cluster_zone};
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::facts::{Fact, Needs};
@@ -30,7 +29,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result
             Ok(print_backups(ui, &workspace, &backups)?.max(print_dumps(ui, &workspace, &dumps)?))
         }
         BackupCommand::Now { full } => {
-            block_on(tasks::run_backup(ui, &workspace, &backups, if *full { "full" } else { "diff" }))??;
+            block_on(tasks::run_backup(ui, &workspace, &backups, if *full { "full" } else { "diff" }))?
+                .map_err(|failure| name_damaged_relations(ui, &workspace, &backups, failure))?;
             print_backups(ui, &workspace, &backups)
         }
         BackupCommand::Verify => {
@@ -41,56 +41,47 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result
     }
 }
 
-/// Prints the backups and recoverable ranges of each instance. Returns `Exit::Differs` if an
-/// instance has no backup.
+/// Adds the damaged relations to the failure of a backup that found page checksum errors. The backup
+/// script reports only their files, because the backup host may not run PostgreSQL.
+fn name_damaged_relations(ui: &Ui, workspace: &Workspace, names: &[&str], failure: Failure) -> Failure {
+    if !failure.message.contains("has page checksum errors") {
+        return failure;
+    }
+    let listings =
+        block_on(listing::list(ui, workspace, names)).ok().and_then(Result::ok).unwrap_or_default();
+    let describe = |listing: &Listing| Some(listing.damage.as_ref()?.describe(&listing.instance.stanza));
+    let lines: Vec<String> = listings.iter().filter_map(describe).chain([failure.message]).collect();
+    Failure::new(failure.reason, lines.join("\n")).hint("the older backups are kept").hint(DAMAGE_REMEDY)
+}
+
+/// Prints the backups, recoverable ranges and problems of each instance. Returns `Exit::Differs` if
+/// an instance has a problem or no usable backup.
 fn print_backups(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, Failure> {
     if names.is_empty() {
         return Ok(Exit::Clean);
     }
     let zone =
         cluster_zone(workspace.inventory.cluster.timezone.as_deref()).unwrap_or(jiff::tz::TimeZone::UTC);
-    let (mut all, instances) =
-        (block_on(list_backups(ui, workspace, names))??, Instance::all(&workspace.inventory));
-    for backups in &mut all {
-        let instance = instances.iter().find(|instance| instance.component() == backups.of.as_deref());
-        if let Some(instance) = instance.filter(|_| !backups.rows.is_empty()) {
-            match block_on(read_catalog(workspace, instance, names))? {
-                Ok(catalog) => backups.add_ranges(&catalog),
-                Err(failure) => ui.note(&format!("cannot list the recoverable ranges: {}", failure.message)),
-            }
+    let (mut exit, mut warnings) = (Exit::Clean, Vec::new());
+    for listing in block_on(listing::list(ui, workspace, names))?? {
+        let Listing { instance, backups, damage, mut problems, notes } = listing;
+        notes.iter().for_each(|note| ui.note(note));
+        if let Some(backups) = &backups {
+            ui.json(&backups.json())?;
+            ui.print(&backups.text(&zone))?;
         }
-        ui.json(&backups.json())?;
-        ui.print(&backups.text(&zone))?;
-    }
-    let is_any_empty = all.iter().any(|backups| backups.rows.is_empty());
-    Ok(if is_any_empty { Exit::Differs } else { Exit::Clean })
-}
-
-/// Reads the backup catalog on the first host that can access it, trying the instance's members
-/// before the repository host.
-async fn read_catalog(
-    workspace: &Workspace,
-    instance: &Instance,
-    names: &[&str],
-) -> Result<Catalog, Failure> {
-    let mut hosts: Vec<_> =
-        workspace.hosts.iter().filter(|host| names.contains(&host.name.as_str())).collect();
-    hosts.sort_by_key(|host| !instance.runs_on(host));
-    let mut failure = Failure::new(Reason::Unreachable, "no node with access to the repository is reachable");
-    for host in hosts {
-        let reached = connect::connect_hosts(workspace, &[&host.name], &Reporter::Silent).await?;
-        let Some(link) = reached.ok.get(&host.name) else { continue };
-        match async {
-            let mut agent = recovery_agent::start(&host.name, link, instance).await?;
-            recovery_agent::read_catalog(&mut agent, Timestamp::UNIX_EPOCH).await
+        problems
+            .extend(damage.map(|damage| format!("{}; {DAMAGE_REMEDY}", damage.describe(&instance.stanza))));
+        if !problems.is_empty() || backups.is_none_or(|backups| backups.rows.is_empty()) {
+            exit = Exit::Differs;
         }
-        .await
-        {
-            Ok(catalog) => return Ok(catalog),
-            Err(error) => failure = error,
+        for message in problems {
+            ui.json(&json!({ "type": "backup_problem", "name": instance.stanza, "message": message }))?;
+            warnings.push(format!("\nwarning: {message}\n"));
         }
     }
-    Err(failure)
+    ui.print(&warnings.concat())?;
+    Ok(exit)
 }
 
 /// Prints the dump files that `[dumps]` keeps on each host. Returns `Exit::Differs` if a host has
@@ -125,25 +116,6 @@ pub(super) fn require_backup_hosts<'w>(
         return Err(Failure::new(Reason::Usage, message).hint("add a [backup] table to enable them"));
     }
     Ok(names)
-}
-
-/// Lists the backups on the first host that can read the repository.
-async fn list_backups(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Vec<Backups>, Failure> {
-    let mut causes = Vec::new();
-    for name in names {
-        let failed = |why: String| Failure::new(Reason::Host, format!("{name}: {why}"));
-        let output = query_host(ui, workspace, name, INFO_COMMAND).await;
-        match output.and_then(|text| Backups::parse(&text, workspace.name()).map_err(failed)) {
-            Ok(backups) => return Ok(backups),
-            Err(failure) if failure.reason == Reason::Unreachable => {
-                causes.push(Failure::new(failure.reason, format!("node {name} is unreachable")));
-            }
-            Err(failure) => causes.push(failure),
-        }
-    }
-    let reason = causes.last().map_or(Reason::Unreachable, |last| last.reason);
-    let causes = causes.into_iter().flat_map(|cause| std::iter::once(cause.message).chain(cause.hints));
-    Err(causes.fold(Failure::new(reason, "cannot read the backup repository"), Failure::hint))
 }
 
 /// Runs a read-only query on one host and returns its output.

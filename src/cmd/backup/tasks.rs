@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::cmd::block_on;
 use crate::component::pgbackrest::operations::repository::repository_host;
 use crate::component::pgbackrest::{
-    MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
+    Instance, MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
@@ -65,22 +65,40 @@ pub(crate) async fn run_backup(
     let reached = connect_to_hosts(ui, workspace, names).await?;
     require_repository_host(workspace, &reached)?;
     let hosts = LockedHosts::lock(&reached, "backup now").await?;
+    let mut stanzas = Vec::new();
     for host in reached.keys() {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
         let output = hosts.run(host, &start_backup_script(kind), START_TIMEOUT).await.map_err(failed)?;
         if !output.success() {
             return Err(failed(output.redacted_error_text()));
         }
+        stanzas.extend(output.stdout_text().lines().map(str::to_owned));
     }
     drop(hosts);
+    let mut errors = Vec::new();
     for (host, link) in &reached {
         let task = BackupTask { host, label: "backup now" };
         let output = task.run(ui, link, &wait_for_backup_script(kind)).await?;
         if !output.success() {
-            return Err(task.failure(&output.redacted_error_text()));
+            errors.push(format!("{host}: {}", output.redacted_error_text()));
         }
     }
-    Ok(())
+    if !errors.is_empty() {
+        return Err(Failure::new(Reason::Host, errors.join("\n")));
+    }
+    require_all_stanzas(workspace, &stanzas, "back up")
+}
+
+/// Fails unless some host has processed each instance's stanza. A host that is not responsible for
+/// a stanza skips it and succeeds.
+fn require_all_stanzas(workspace: &Workspace, processed: &[String], verb: &str) -> Result<(), Failure> {
+    let instances = Instance::all(&workspace.inventory);
+    let Some(skipped) = instances.iter().find(|instance| !processed.contains(&instance.stanza)) else {
+        return Ok(());
+    };
+    let message = format!("cannot {verb} {}: no reachable node takes its backups", skipped.stanza);
+    Err(Failure::new(Reason::Unreachable, message)
+        .hint("check with `hacluster status` that it has a primary, and that no change is waiting for `hacluster apply`"))
 }
 
 /// Runs the maintenance action `verb` and returns the results of the hosts that currently take
@@ -107,6 +125,12 @@ async fn run_maintenance(
     }
     if results.is_empty() {
         return Err(Failure::new(Reason::Unreachable, "the node that takes the backups is unreachable"));
+    }
+    // Without a repository host, each stanza is processed by its primary.
+    let is_primary_required = repository_host(workspace).is_none();
+    if is_primary_required && workspace.hosts.iter().any(|host| host.has("backup")) {
+        let stanzas: Vec<String> = results.iter().map(|result| result.name.clone()).collect();
+        require_all_stanzas(workspace, &stanzas, &format!("{verb} the backups of"))?;
     }
     Ok(results)
 }

@@ -10,6 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::archiver::Archiver;
 use super::wal::{Lsn, Segment, SegmentSize};
 
 /// The contents of a stanza, as the recovery agent on a host reports them.
@@ -80,6 +81,8 @@ pub(crate) struct Catalog {
     /// The parent of each timeline, and the LSN of the fork.
     forks: BTreeMap<u32, (u32, Lsn)>,
     began: BTreeMap<u32, Timestamp>,
+    /// The first of the timelines that only a running server knows.
+    first_unarchived: Option<u32>,
     /// Each archived WAL segment, with the archive time of the last segment in the same consecutive
     /// run.
     segments: BTreeMap<Segment, Timestamp>,
@@ -102,6 +105,7 @@ impl Catalog {
             history_files: BTreeMap::new(),
             forks: BTreeMap::new(),
             began: BTreeMap::new(),
+            first_unarchived: None,
             segments: BTreeMap::new(),
         };
         for timeline in listing.timelines {
@@ -126,6 +130,19 @@ impl Catalog {
         self.history_files.insert(id, history);
     }
 
+    /// Adds the timeline of a running server if the archive has not received it, so that an earlier
+    /// timeline does not count as the current one.
+    pub(crate) fn add_live_timeline(&mut self, server: &Archiver) {
+        if server.system_id == self.system_id && server.timeline > self.current_timeline() {
+            self.first_unarchived = Some(self.current_timeline() + 1);
+            self.add_timeline(ListedTimeline {
+                id: server.timeline,
+                history: server.history.clone(),
+                began: None,
+            });
+        }
+    }
+
     fn add_run(&mut self, run: &ListedRun) -> Option<()> {
         let (first, last) = (self.segment_size.parse(&run.first)?, self.segment_size.parse(&run.last)?);
         let archived = Timestamp::from_second(run.archived).ok()?;
@@ -147,7 +164,7 @@ impl Catalog {
 
     /// Returns the timelines in the order in which they were current, each with the time it began.
     pub(crate) fn succession(&self) -> Vec<(u32, Timestamp)> {
-        let first_began = self.began.keys().next().copied().unwrap_or(u32::MAX);
+        let first_began = self.began.keys().next().copied().or(self.first_unarchived).unwrap_or(u32::MAX);
         let root = self.timelines().range(..first_began).next_back().map(|root| (*root, Timestamp::MIN));
         root.into_iter().chain(self.began.iter().map(|(timeline, began)| (*timeline, *began))).collect()
     }

@@ -11,3 +11,5 @@ done
     journalctl -q -o cat -n 20 "_SYSTEMD_INVOCATION_ID=$(said InvocationID)" >&2
     exit 1
 }
+# A full backup makes up for a failed differential one, which `status` would report until the next.
+case $unit in *@full.service) systemctl reset-failed pgbackrest-backup@diff.service 2>/dev/null || : ;; esac

@@ -8,7 +8,7 @@ use crate::inventory::{Host, Inventory};
 
 /// The recovery agent's Python modules for reading the archive. Each module is listed after the
 /// modules that it imports.
-const READER: &[(&str, &str)] = python_modules!("agent": "instance", "archive");
+const READER: &[(&str, &str)] = python_modules!("agent": "instance", "archive", "damage");
 const SESSION: &[(&str, &str)] =
     python_modules!("agent": "copies", "server", "patroni", "restore", "session");
 const HEALTH: &[(&str, &str)] = python_modules!("agent": "health");

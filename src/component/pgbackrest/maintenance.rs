@@ -15,9 +15,13 @@ pub(crate) fn maintenance_script(action: &str) -> String {
 /// A script prefix that exits successfully on a host that does not make backups.
 const SKIP_WITHOUT_BACKUPS: &str = "test -e /etc/systemd/system/pgbackrest-backup@.service || exit 0\n";
 
-/// Returns a script that starts a `full` or `diff` backup without waiting for it.
+/// Returns a script that starts a `full` or `diff` backup without waiting for it, and prints the stanzas
+/// that this host backs up.
 pub(crate) fn start_backup_script(kind: &str) -> String {
-    format!("{SKIP_WITHOUT_BACKUPS}systemctl start --no-block pgbackrest-backup@{kind}.service")
+    format!(
+        "{SKIP_WITHOUT_BACKUPS}systemctl start --no-block pgbackrest-backup@{kind}.service || exit\n\
+         cd / && runuser -u postgres -- /etc/pgbackrest/backup ours"
+    )
 }
 
 /// Returns a script that waits for the backup, prints its progress line by line, and fails if the

@@ -4,9 +4,11 @@
 //! WAL. The catalog resolves a [`Target`] to a [`RecoveryPlan`] without any I/O, and the agent
 //! carries the plan out on a host.
 
+mod archiver;
 mod clone;
 mod maintenance;
 mod catalog;
+mod damage;
 mod drill;
 mod instance;
 pub(crate) mod losses;
@@ -23,13 +25,14 @@ mod wal;
 
 pub(crate) use catalog::{Catalog, History};
 pub(crate) use clone::archive_wal_script;
+pub(crate) use damage::{DAMAGE_REMEDY, Damage};
 pub(crate) use drill::{corrupt_backup_script, rows_at_restore_point_script};
 pub(crate) use instance::Instance;
 pub(crate) use maintenance::{
     MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };
 pub(crate) use recovery_plan::{RecoveryPlan, RecoveryStop, Unresolvable};
-pub(crate) use status::backups::{Backups, INFO_COMMAND};
+pub(crate) use status::backups::Backups;
 pub(crate) use status::dumps::{Dumps, LIST_DUMPS_COMMAND as FILES};
 pub use target::Target;
 pub use target_time::TargetTime;

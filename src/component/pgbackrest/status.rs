@@ -6,9 +6,12 @@ pub(crate) mod backups;
 pub(crate) mod dumps;
 pub(crate) mod restorable;
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use self::restorable::{Restorability, Verdict};
+use super::damage::{DAMAGE_REMEDY, Damage};
 use super::instance::Instance;
 use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
@@ -29,10 +32,12 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
 
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let (mut section, mut newest) = (StatusSection::default(), Vec::new());
+    let mut damaged = BTreeMap::new();
     for host in cluster.hosts_with_role("backup") {
         let output = cluster.facts.get(&host.name).and_then(|facts| facts.query_outputs.get(STATUS_COMMAND));
         let text = output.and_then(Fact::present).map_or("", String::as_str);
         text.lines().for_each(|line| add_status_line(line, cluster.view.now, &mut section, &mut newest));
+        damaged.extend(text.lines().filter_map(parse_damage));
         if matches!(output, Some(Fact::Unreadable(_))) || text.lines().any(|line| line == "incomplete") {
             section.findings.unknown.push(format!("cannot read the age of the backups on {}", host.name));
         }
@@ -42,20 +47,38 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     }
     if cluster.hosts_with_role("backup").next().is_some() {
         for instance in Instance::all(cluster.inventory) {
-            add_restorability(cluster, &instance, &mut section);
+            // Only the primary's report names the relations, but that report may be missing.
+            let named = add_restorability(cluster, &instance, &mut section);
+            if let Some(damage) = named.or_else(|| damaged.remove(instance.stanza.as_str())) {
+                section
+                    .findings
+                    .problems
+                    .push(format!("{}; {DAMAGE_REMEDY}", damage.describe(&instance.stanza)));
+            }
         }
     }
     section
 }
 
-fn add_restorability(cluster: &StatusContext<'_>, instance: &Instance, section: &mut StatusSection) {
+/// Parses the status script's line `damaged TIME STANZA LABEL`.
+fn parse_damage(line: &str) -> Option<(&str, Damage)> {
+    let ["damaged", _, stanza, label] = line.split(' ').collect::<Vec<_>>()[..] else { return None };
+    Some((stanza, Damage::unnamed(label)))
+}
+
+/// Adds whether the instance is restorable, and returns the damage that its primary reports.
+fn add_restorability(
+    cluster: &StatusContext<'_>,
+    instance: &Instance,
+    section: &mut StatusSection,
+) -> Option<Damage> {
     let (script, name) = (instance.health_script(), &instance.stanza);
     let mut reports = cluster.facts.values().filter_map(|facts| facts.query_outputs.get(&script)?.present());
     let Some(found) = reports.find_map(|report| Restorability::assess(instance, report)) else {
         // No host reported whether the instance is restorable. `status` shows the cause, such as a missing
         // primary or repository, on a separate line.
         section.lines.push(("restorable", format!("{name}: unknown"), LineSeverity::Warning));
-        return;
+        return None;
     };
     push_value(section, "restorable", found.json(name));
     let timeline = found.timeline;
@@ -73,6 +96,7 @@ fn add_restorability(cluster: &StatusContext<'_>, instance: &Instance, section: 
         }
     };
     section.lines.push(("restorable", format!("{name}: {text}"), tone));
+    found.damage
 }
 
 /// Adds one line of the status script's output to the section.

@@ -222,6 +222,25 @@ fn ranges_are_listed_by_timeline_and_split_at_a_gap() {
 }
 
 #[test]
+fn an_archived_timeline_is_not_current_if_the_primary_is_on_a_later_one() {
+    let state = |system_id: &str, timeline| {
+        let mut catalog = with_gap();
+        let history = format!("1\t{}\tno target\n2\t{}\tno target\n", lsn(14), lsn(15));
+        catalog.add_live_timeline(&archiver::Archiver {
+            system_id: system_id.to_owned(),
+            timeline,
+            history,
+            ..Default::default()
+        });
+        recoverable_ranges(&catalog).pop().map(|range| (range.timeline, range.to.as_second(), range.state))
+    };
+    let id = "7714128949236802757";
+    assert_eq!(state(id, 3), Some((1, 400, TimelineState::Ancestor)));
+    assert_eq!(state(id, 1), Some((1, 400, TimelineState::Current)));
+    assert_eq!(state("7", 3), Some((1, 400, TimelineState::Current)), "the server has other data");
+}
+
+#[test]
 fn status_requires_a_backup_in_the_current_history_and_all_wal_since() {
     let inventory =
         crate::inventory::load("inventories/lab.toml".as_ref(), crate::inventory::Catalog::built_in());

@@ -21,8 +21,11 @@ def emit_stanza(stanza: str) -> None:
     emit("hacluster_backup_repository_up", is_readable, stanza=stanza)
     if info is None or not is_readable:
         return
+    # pgBackRest sets `error` for page checksum errors, and the backup script annotates corrupt backups.
+    emit("hacluster_backup_damaged", any(backup.get("error") for backup in info["backup"][-1:]), stanza=stanza)
+    good = [one for one in info["backup"] if not one.get("error") and "spoiled" not in one.get("annotation", {})]
     for kind in ("any", "full"):
-        ends = [backup["timestamp"]["stop"] for backup in info["backup"] if kind in ("any", backup["type"])]
+        ends = [backup["timestamp"]["stop"] for backup in good if kind in ("any", backup["type"])]
         emit("hacluster_backup_last_success_timestamp_seconds", max(ends, default=0), stanza=stanza, type=kind)
     size = sum(backup["info"]["repository"].get("delta", 0) for backup in info["backup"])
     emit("hacluster_backup_size_bytes", size, stanza=stanza)

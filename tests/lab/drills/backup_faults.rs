@@ -40,7 +40,7 @@ const FAULTS: [BackupFault; 5] = [
             runuser -u postgres -- pgbackrest --stanza=cold --set=$(basename $backups/backup/cold/2*F) --annotation=spoiled= annotate",
         expected: &[
             (VERIFY, 2, "F is corrupt"),
-            (&["backup", "list"], 2, "There is no backup yet."),
+            (&["backup", "list"], 2, "There is no usable backup."),
             (EXPIRE, 1, NOTHING_REMOVED),
         ],
     },

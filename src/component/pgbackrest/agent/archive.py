@@ -119,6 +119,10 @@ class Archive:
             return [Path(tablespace["destination"]) for tablespace in backup.get("tablespace") or []]
         return []
 
+    def damaged_files(self, label: str) -> list[str]:
+        """Returns the files in which a backup found page checksum errors, relative to the data directory."""
+        return list(self._json("info", f"--set={label}")[0]["backup"][0].get("error-list", []))
+
     @contextlib.contextmanager
     def _fetched(self, segments: list[str]) -> Iterator[list[Path]]:
         """Downloads consecutive segments. They are named as one timeline, as pg_waldump requires."""

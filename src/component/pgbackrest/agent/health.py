@@ -7,6 +7,7 @@ import re
 from host_agent.process import AgentError, Json
 
 from .archive import Archive
+from .damage import find_damage
 from .instance import Instance
 
 
@@ -23,7 +24,7 @@ def first_needed_log(info: Json, timeline: int, history: str) -> str:
     forks = {int(parent): lsn(at) for parent, at in re.findall(r"^(\d+)\s+(\S+)", history, re.MULTILINE)}
     parent = int(start[:8], 16)
     is_ancestor = parent == timeline or forks.get(parent, 0) >= lsn(newest["lsn"]["stop"])
-    return start[8:16] if is_ancestor and not newest.get("annotation") else ""
+    return start[8:16] if is_ancestor and not newest.get("annotation") and not newest.get("error") else ""
 
 
 def report(instance: Instance) -> Json:
@@ -39,6 +40,7 @@ def report(instance: Instance) -> Json:
         "system_id": instance.system_id(),
         "timeline": timeline,
         "horizon": horizon,
+        "damage": find_damage(archive),
     }
 
 

@@ -39,10 +39,11 @@ class Instance:
     def system_id(self) -> str | None:
         return self.control_data(self.data).get("Database system identifier")
 
-    def query(self, sql: str, sockets: str = SOCKETS, timeout: float = 30) -> str:
+    def query(self, sql: str, sockets: str = SOCKETS, timeout: float = 30, database: str = "postgres") -> str:
         psql = [self.program("psql"), "-XqAtw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse"]
-        target = ["-h", sockets, "-p", str(self.port), "-d", "postgres"]
-        options = {"PGOPTIONS": SESSION_OPTIONS, "PGCONNECT_TIMEOUT": "10"}
+        target = ["-h", sockets, "-p", str(self.port)]
+        # Unlike --dbname, PGDATABASE is never parsed as a connection string.
+        options = {"PGOPTIONS": SESSION_OPTIONS, "PGCONNECT_TIMEOUT": "10", "PGDATABASE": database}
         return run(psql + target, postgres=True, stdin=sql, env=options, timeout=timeout).strip()
 
     def is_primary(self) -> bool:

@@ -9,6 +9,7 @@ from host_agent.process import AgentError, Json, Progress, execute, run, shielde
 from . import copies
 from .archive import Archive
 from .copies import Copy
+from .damage import find_damage
 from .instance import Instance
 from .patroni import Patroni
 from .server import RecoveryServer, stop_unit
@@ -53,6 +54,9 @@ class Restore:
 
     def catalog(self, exact_since: float) -> Json:
         return self.archive.catalog(exact_since)
+
+    def damage(self) -> Json | None:
+        return find_damage(self.archive)
 
     def find_records(self, segments: list[str], kind: str, value: str) -> list[str]:
         return self.archive.find_records(segments, kind, value)

@@ -4,6 +4,7 @@
 //! `resolve` turns the target into a recovery plan, `placement` chooses the host that recovers, and
 //! `switch` makes the recovered copy the live one.
 
+pub(crate) mod listing;
 pub(crate) mod members;
 pub(crate) mod newest_backup;
 pub(crate) mod placement;

@@ -11,6 +11,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::component::pgbackrest::catalog::is_corrupt;
 use crate::connection::connect;
 use crate::error::{Failure, Reason};
 use crate::report::Reporter;
@@ -48,13 +49,15 @@ struct Repository<'a> {
 }
 
 impl Repository<'_> {
-    /// Returns the label of the newest backup, and the files that a recovery from it requires.
+    /// Returns the label of the newest usable backup, and the files that a recovery from it requires.
     async fn newest_files(&self) -> Result<(String, Vec<String>), Failure> {
         let (stanza, info) = (self.stanza, self.query::<Value>("info").await?);
-        let newest = info[0]["backup"].as_array().and_then(|all| all.last()).unwrap_or(&Value::Null);
+        let backups = info[0]["backup"].as_array();
+        let newest = backups.and_then(|all| all.iter().rfind(|one| !is_corrupt(one))).unwrap_or(&Value::Null);
         let Some((label, first_wal)) = newest["label"].as_str().zip(newest["archive"]["start"].as_str())
         else {
-            let status = info[0]["status"]["message"].as_str().unwrap_or("no backup");
+            let status = info[0]["status"]["message"].as_str().filter(|message| *message != "ok");
+            let status = status.unwrap_or("there is no usable backup");
             return Err(copy_error(status).hint("check the repository with `hacluster backup list`"));
         };
         let mut files =

@@ -6,13 +6,15 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::component::pgbackrest::catalog::{Catalog, is_corrupt};
+use crate::component::pgbackrest::instance::Instance;
 use crate::component::pgbackrest::ranges::{Range, TimelineState, recoverable_ranges};
 use crate::component::pgbackrest::target_time::format_time;
 use crate::report::size::format_bytes;
 use crate::report::table::format_table;
 
-/// The command whose output [`Backups::parse`] reads.
-pub(crate) const INFO_COMMAND: &str = "runuser -u postgres -- pgbackrest --output=json info";
+/// The seconds within which pgBackRest must list the backups, which is less than the probe's timeout.
+const INFO_SECONDS: u32 = 9;
+const TIMED_OUT: &str = "timed out";
 
 /// One backup in the repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -30,7 +32,24 @@ pub(crate) struct Backup {
     pub kept: u64,
 }
 
-/// The usable backups of one instance, oldest first.
+/// Why a backup is not used for restores.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Defect {
+    /// The backup found page checksum errors in the live data.
+    Damaged,
+    /// The files of the backup failed verification.
+    Corrupt,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct UnusableBackup {
+    #[serde(flatten)]
+    backup: Backup,
+    defect: Defect,
+}
+
+/// The backups of one instance, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Backups {
     /// The component that owns the instance, or `None` for the Patroni cluster.
@@ -38,6 +57,10 @@ pub(crate) struct Backups {
     pub of: Option<String>,
     #[serde(rename = "backups")]
     pub rows: Vec<Backup>,
+    unusable: Vec<UnusableBackup>,
+    /// The label of the newest backup, if that backup has page checksum errors.
+    #[serde(skip)]
+    pub damaged_label: Option<String>,
     /// The progress of the running backup in percent, if one is running.
     pub running: Option<u64>,
     /// The recoverable ranges, or `None` if the WAL archive was not read.
@@ -46,39 +69,52 @@ pub(crate) struct Backups {
 }
 
 impl Backups {
+    /// Returns the command whose output [`Self::parse`] reads. It names the stanza, because pgBackRest's
+    /// TLS server denies any other request.
+    pub(crate) fn query(instance: &Instance) -> String {
+        format!(
+            "cd / && runuser -u postgres -- timeout {INFO_SECONDS} pgbackrest --stanza={} --io-timeout=5 \
+             --output=json info || {{ status=$?; [ $status = 124 ] || exit $status; echo {TIMED_OUT}; }}",
+            instance.stanza
+        )
+    }
+
     /// Parses the output of `pgbackrest --output=json info`, which exits successfully even if it
-    /// reports an error. The cluster's backups come first.
-    pub(crate) fn parse(text: &str, cluster: &str) -> Result<Vec<Self>, String> {
-        let stanzas: Vec<Value> = serde_json::from_str(text)
+    /// reports an error.
+    pub(crate) fn parse(text: &str, component: Option<&str>) -> Result<Self, String> {
+        if text.trim_end().ends_with(TIMED_OUT) {
+            return Err(format!("no response within {INFO_SECONDS} s"));
+        }
+        let stanzas: Value = serde_json::from_str(text)
             .map_err(|_| "pgBackRest cannot read the repository: check the passphrase".to_owned())?;
-        let cluster_stanza = stanzas.iter().find(|stanza| stanza["name"] == cluster);
-        let cluster_stanza =
-            cluster_stanza.ok_or_else(|| format!("the repository has no stanza for {cluster} yet"))?;
-        let component = |stanza: &&Value| {
-            let name = stanza["name"].as_str()?.strip_prefix(cluster)?.strip_prefix('-')?;
-            Some(Self::from_stanza(stanza, Some(name.to_owned())))
-        };
-        let others = stanzas.iter().filter_map(|stanza| component(&stanza));
-        std::iter::once(Self::from_stanza(cluster_stanza, None)).chain(others).collect()
+        Self::from_stanza(&stanzas[0], component.map(str::to_owned))
     }
 
     fn from_stanza(stanza: &Value, of: Option<String>) -> Result<Self, String> {
-        // Status 2 means that the repository has no backup yet.
-        if !matches!(stanza["status"]["code"].as_u64(), Some(0 | 2)) {
-            let message =
-                stanza["repo"][0]["status"]["message"].as_str().or(stanza["status"]["message"].as_str());
-            return Err(message.unwrap_or("the repository cannot be read").to_owned());
+        match stanza["status"]["code"].as_u64() {
+            // Status 2 means that the repository has no backup yet.
+            Some(0 | 2) => {}
+            Some(1 | 3) => return Err("the repository is empty; `hacluster apply` sets it up".to_owned()),
+            _ => {
+                let message =
+                    stanza["repo"][0]["status"]["message"].as_str().or(stanza["status"]["message"].as_str());
+                let message = message.and_then(|text| text.lines().next());
+                return Err(message.unwrap_or("the repository cannot be read").to_owned());
+            }
         }
-        let all = stanza["backup"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter(|entry| !is_corrupt(entry))
-            .filter_map(parse_backup);
+        let all = stanza["backup"].as_array().map_or(&[][..], Vec::as_slice);
+        let rows = all.iter().filter(|entry| !is_corrupt(entry)).filter_map(parse_backup).collect();
+        let unusable = |entry: &Value| {
+            let defect = if entry["error"] == true { Defect::Damaged } else { Defect::Corrupt };
+            Some(UnusableBackup { backup: parse_backup(entry)?, defect })
+        };
+        let unusable = all.iter().filter(|entry| is_corrupt(entry)).filter_map(unusable).collect();
+        let damaged = all.last().filter(|newest| newest["error"] == true);
+        let damaged_label = damaged.and_then(|newest| newest["label"].as_str()).map(str::to_owned);
         let lock = &stanza["status"]["lock"]["backup"];
         let percent_done = || Some(lock["size-cplt"].as_u64()? * 100 / lock["size"].as_u64()?.max(1));
         let running = (lock["held"] == true).then(|| percent_done().unwrap_or_default());
-        Ok(Self { of, rows: all.collect(), running, ranges: None })
+        Ok(Self { of, rows, unusable, damaged_label, running, ranges: None })
     }
 
     pub(crate) fn add_ranges(&mut self, catalog: &Catalog) {
@@ -99,7 +135,7 @@ impl Backups {
     pub(crate) fn text(&self, zone: &TimeZone) -> String {
         let mut text = self.of.as_ref().map(|of| format!("\n{of}\n")).unwrap_or_default();
         text.extend(self.running.map(|percent| format!("A backup is running: {percent} %.\n")));
-        if self.rows.is_empty() {
+        if self.rows.is_empty() && self.unusable.is_empty() {
             return text + "There is no backup yet.\n";
         }
         let row = |backup: &Backup| {
@@ -111,8 +147,23 @@ impl Backups {
                 backup.label.clone(),
             ]
         };
-        let rows: Vec<Vec<String>> = self.rows.iter().map(row).collect();
-        text += &format_table(&["COMPLETED", "TYPE", "DB SIZE", "REPO SIZE", "LABEL"], &rows);
+        let header = ["COMPLETED", "TYPE", "DB SIZE", "REPO SIZE", "LABEL", "DEFECT"];
+        if self.rows.is_empty() {
+            text += "There is no usable backup.\n";
+        } else {
+            text += &format_table(&header[..5], &self.rows.iter().map(row).collect::<Vec<_>>());
+        }
+        if !self.unusable.is_empty() {
+            let row = |unusable: &UnusableBackup| {
+                let defect = match unusable.defect {
+                    Defect::Damaged => "damaged pages",
+                    Defect::Corrupt => "failed verification",
+                };
+                [row(&unusable.backup), vec![defect.to_owned()]].concat()
+            };
+            text += "\nRestores do not use these backups:\n";
+            text += &format_table(&header, &self.unusable.iter().map(row).collect::<Vec<_>>());
+        }
         text + &self.ranges.as_ref().map(|ranges| self.ranges_text(ranges, zone)).unwrap_or_default()
     }
 
@@ -162,38 +213,51 @@ mod tests {
 
     #[test]
     fn backups_are_listed_with_a_time_that_restore_accepts() {
-        let other = r#"{"backup":[],"name":"cold-timescaledb","status":{"code":2}}"#;
-        let both = format!("{},{other}]", INFO.trim_end_matches(']'));
-        let backups = Backups::parse(&both, "cold").unwrap();
-        let backups: String = backups.iter().map(|instance| instance.text(&TimeZone::UTC)).collect();
-        insta::assert_snapshot!(backups, @"
+        let empty = r#"[{"backup":[],"name":"cold-timescaledb","status":{"code":2}}]"#;
+        let text = |info, component| Backups::parse(info, component).unwrap().text(&TimeZone::UTC);
+        insta::assert_snapshot!(text(INFO, None) + &text(empty, Some("timescaledb")), @"
         COMPLETED                  TYPE  DB SIZE   REPO SIZE  LABEL
         2026-12-20T09:31:43+00:00  full  22.4 MiB  2.6 MiB    20261220-093134F
 
         timescaledb
         There is no backup yet.
         ");
-        let none = Backups { of: None, rows: Vec::new(), running: Some(40), ranges: None };
+        let none = Backups { running: Some(40), ..Backups::parse(empty, None).unwrap() };
         assert_eq!(none.text(&TimeZone::UTC), "A backup is running: 40 %.\nThere is no backup yet.\n");
     }
 
     #[test]
-    fn a_corrupt_backup_is_not_listed() {
-        let corrupt = INFO.replace(r#""error":false"#, r#""annotation":{"spoiled":"yes"},"error":false"#);
-        assert_eq!(Backups::parse(&corrupt, "cold").unwrap()[0].rows, []);
+    fn unusable_backups_are_listed_separately() {
+        let parse = |fields| Backups::parse(&INFO.replace(r#""error":false"#, fields), None).unwrap();
+        let corrupt = parse(r#""annotation":{"spoiled":"yes"},"error":false"#);
+        assert_eq!(corrupt.json()["unusable"][0]["defect"], "corrupt");
+        assert_eq!((corrupt.rows, corrupt.damaged_label), (vec![], None));
+        let damaged = parse(r#""error":true"#);
+        assert_eq!(damaged.damaged_label.as_deref(), Some("20261220-093134F"));
+        assert_eq!(damaged.json()["backups"], json!([]));
+        insta::assert_snapshot!(damaged.text(&TimeZone::UTC), @"
+        There is no usable backup.
+
+        Restores do not use these backups:
+        COMPLETED                  TYPE  DB SIZE   REPO SIZE  LABEL             DEFECT
+        2026-12-20T09:31:43+00:00  full  22.4 MiB  2.6 MiB    20261220-093134F  damaged pages
+        ");
     }
 
     #[test]
     fn an_unreadable_repository_reports_the_cause() {
-        let failed =
-            INFO.replace(r#""code":0,"message":"ok""#, r#""code":99,"message":"[HostConnectError] refused""#);
+        let with_status = |status| INFO.replace(r#""code":0,"message":"ok""#, status);
         let cases = [
-            (failed.as_str(), "cold", "[HostConnectError] refused"),
-            (INFO, "warm", "the repository has no stanza for warm yet"),
-            ("\u{1}", "cold", "pgBackRest cannot read the repository: check the passphrase"),
+            (
+                with_status(r#""code":99,"message":"[HostConnectError] refused""#),
+                "[HostConnectError] refused",
+            ),
+            (with_status(r#""code":1"#), "the repository is empty; `hacluster apply` sets it up"),
+            ("\u{1}".to_owned(), "pgBackRest cannot read the repository: check the passphrase"),
+            ("terminated on signal\ntimed out\n".to_owned(), "no response within 9 s"),
         ];
-        for (text, cluster, error) in cases {
-            assert_eq!(Backups::parse(text, cluster).unwrap_err(), error);
+        for (text, error) in cases {
+            assert_eq!(Backups::parse(&text, None).unwrap_err(), error);
         }
     }
 }

@@ -4,6 +4,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::component::pgbackrest::catalog::Catalog;
+use crate::component::pgbackrest::damage::Damage;
 use crate::component::pgbackrest::instance::Instance;
 
 /// The recovery agent's report on the backups and the WAL archive, as printed on the primary.
@@ -14,6 +15,7 @@ struct Report {
     timeline: u32,
     /// The first WAL segment that the primary has not archived yet.
     horizon: String,
+    damage: Option<Damage>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +33,7 @@ pub(crate) enum Verdict {
 pub(crate) struct Restorability {
     pub timeline: u32,
     pub verdict: Verdict,
+    pub damage: Option<Damage>,
 }
 
 impl Restorability {
@@ -49,6 +52,9 @@ impl Restorability {
                     "the backups belong to a different database system; `{restore}` restores it"
                 ))
             }
+            _ if catalog.backups.is_empty() && report.damage.is_some() => {
+                Verdict::NotRestorable("every backup has damaged pages".to_owned())
+            }
             _ if catalog.backups.is_empty() => Verdict::NoBackupYet,
             None => lacks("no backup belongs to the history of this timeline".to_owned()),
             Some(backup) => match catalog.first_missing(&history, backup) {
@@ -58,7 +64,7 @@ impl Restorability {
                 _ => Verdict::Restorable(backup.label.clone()),
             },
         };
-        Some(Self { timeline: report.timeline, verdict })
+        Some(Self { timeline: report.timeline, verdict, damage: report.damage })
     }
 
     pub(crate) fn json(&self, name: &str) -> Value {

@@ -5,6 +5,7 @@ mod failures;
 mod histories;
 mod model;
 mod repository;
+mod scripted;
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -41,6 +42,21 @@ pub const DRILLS: &[Drill] = &[
         failures::run,
     ),
     drill("restore-repository", "an empty host or repository never passes for the data", repository::run),
+    drill(
+        "backup-every-primary",
+        "every member archives, restores, clones and tests a restore, with every repository type",
+        |stage| keeping_secrets(stage, scripted::every_primary),
+    ),
+    drill(
+        "backup-false-successes",
+        "an unreachable repository and a damaged page are reported, and no good backup expires",
+        scripted::false_successes,
+    ),
+    drill(
+        "restore-unsafe-windows",
+        "a restore never displaces a running primary, and never returns to a partly deleted copy",
+        scripted::unsafe_windows,
+    ),
     drill("restore-docs", "the commands of the backup and restore pages run as printed", docs::run),
     drill("restore-model-1", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 1))),
     drill("restore-model-2", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 2))),
