@@ -96,6 +96,8 @@ with_sftp() {
     local member
     on nas sh -c 'useradd -m -p "*" pgbackup && install -d -o pgbackup /srv/sftp ~pgbackup/.ssh'
     sed -i 's/^hardened .*/hardened = false/' cluster.toml
+    apply
+    hacluster exec --on nas -- systemctl reload ssh
     use_repository 'repository = "sftp"' 'host = "nas"' 'path = "/srv/sftp"'
     prints 1 'authorize this key' apply
     for member in "${MEMBERS[@]}"; do

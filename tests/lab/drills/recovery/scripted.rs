@@ -9,7 +9,7 @@ use crate::stage::Stage;
 fn run_phases(stage: &Stage, phases: &str) -> Result {
     let dir = repository_root().join("tests/lab");
     let script = format!("PATH='{0}':$PATH bash '{0}/drills/recovery/phases.sh' {phases}", dir.display());
-    stage.workdir.shell(&stage.lab, seconds(1800), &script)?.run()?.ok().map(drop)
+    stage.workdir.shell(&stage.lab, seconds(3000), &script)?.run()?.ok().map(drop)
 }
 
 pub fn every_primary(stage: &mut Stage) -> Result<String> {
