@@ -263,10 +263,12 @@ fn old_backups_expire_only_if_a_valid_one_remains() {
 
 const ARCHIVE: [&str; 1] = ["0000000100000000000000FE"];
 
-/// Returns the output of `pgbackrest info` for full backups, each with its age in days and whether it has
-/// page checksum errors. A backup's label is its age.
-fn info_of(backups: &[(i64, bool)]) -> String {
-    let backup = |(age, is_damaged): &(i64, bool)| {
+/// A full backup: its age in days, and whether it has page checksum errors.
+type FullBackup = (i64, bool);
+
+/// Returns the output of `pgbackrest info`. A backup's label is its age.
+fn info_of(backups: &[FullBackup]) -> String {
+    let backup = |(age, is_damaged): &FullBackup| {
         serde_json::json!({
             "label": format!("{age}F"), "type": "full", "database": { "id": 1 }, "error": is_damaged,
             "error-list": if *is_damaged { vec!["base/5/16384"] } else { vec![] },
@@ -294,7 +296,7 @@ fn a_backup_with_damaged_pages_fails_and_expires_nothing() {
 /// pgBackRest keeps only the newest full backup from before the retention period of 30 days.
 #[test]
 fn a_damaged_backup_never_replaces_a_good_one_at_the_start_of_the_retention_period() {
-    let cases: [(&[(i64, bool)], Option<u32>); 4] = [
+    let cases: [(&[FullBackup], Option<u32>); 4] = [
         (&[(47, false), (40, false), (33, true), (0, false)], Some(41)),
         (&[(47, false), (40, true), (33, false), (0, false)], None),
         (&[(40, false), (20, true), (0, false)], None),

@@ -65,7 +65,9 @@ fn print_backups(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit,
     let (mut exit, mut warnings) = (Exit::Clean, Vec::new());
     for listing in block_on(listing::list(ui, workspace, names))?? {
         let Listing { instance, backups, damage, mut problems, notes } = listing;
-        notes.iter().for_each(|note| ui.note(note));
+        for note in &notes {
+            ui.note(note);
+        }
         if let Some(backups) = &backups {
             ui.json(&backups.json())?;
             ui.print(&backups.text(&zone))?;

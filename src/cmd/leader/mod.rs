@@ -191,7 +191,7 @@ impl LeaderAction<'_> {
                 ));
                 let (label, done) = (format!("reinit {name}"), format!("Reinitialized {name}"));
                 let script = reinit_script(workspace, name, &call);
-                PatroniRequest { question, script, ..PatroniRequest::patronictl(label, &call, done) }
+                PatroniRequest { script, question, ..PatroniRequest::patronictl(label, &call, done) }
             }
             Self::Maintenance(MaintenanceCommand::On { minutes }) => {
                 let first = minutes.map_or_else(String::new, |minutes| format!("for {minutes} minutes, or "));

@@ -146,7 +146,7 @@ impl Listing {
                     return;
                 }
                 Err(failure) => {
-                    note = Some(format!("cannot list the recoverable ranges: {}", failure.message))
+                    note = Some(format!("cannot list the recoverable ranges: {}", failure.message));
                 }
             }
         }
