@@ -3,7 +3,7 @@
 //! An agent's modules are sent over SSH with each command, so nothing is installed on the host. This
 //! directory has the modules that all agents share. `connection::host_agent` is the client.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::shell::words;
 
@@ -23,6 +23,8 @@ const SHARED_MODULES: &[(&str, &str)] = &[
 /// Returns a command that loads `modules` in order and passes `fields` to `main` of the last module.
 /// `fields` appears in the process list, so it must not contain secrets.
 pub(crate) fn agent_command(modules: &[(&str, &str)], fields: &Value) -> String {
-    let modules = json!([SHARED_MODULES, modules].concat()).to_string();
-    words(["python3", "-IB", "-c", include_str!("loader.py"), &modules, &fields.to_string()])
+    let fields = fields.to_string();
+    // Linux limits a single argument to 128 KiB, so each module is a separate argument.
+    let modules = SHARED_MODULES.iter().chain(modules).flat_map(|(name, source)| [*name, *source]);
+    words(["python3", "-IB", "-c", include_str!("loader.py"), &fields].into_iter().chain(modules))
 }
