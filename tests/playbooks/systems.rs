@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use hacluster::component::postgres::facts::{PostgresFacts, ServerRole};
 use hacluster::component::postgres::systems::SystemCompatibility;
 use hacluster::expand::{Resource, expand};
 use hacluster::facts::{Fact, Facts, PackageFact};
@@ -113,6 +114,42 @@ fn mixed_systems_cause_a_warning_before_postgresql_17() {
     };
     insta::assert_snapshot!(text("16"), @"the nodes run different operating systems (Debian 12, Debian 13), and PostgreSQL 16 uses the system's collation: indexes may be corrupt after a failover; use one operating system, or PostgreSQL 17 or later");
     assert_eq!(text("17"), "");
+}
+
+#[test]
+fn mixed_systems_cause_a_warning_for_a_database_with_a_system_locale() {
+    let text = |key: &str, actual: Option<serde_json::Value>| {
+        let database = format!("[[postgres.database]]\nname = \"library\"\n{key}\n\n[timescaledb]");
+        let cluster = lab_with("\n\n[timescaledb]", &format!("\npackages = \"pgdg\"\n\n{database}"));
+        let mut facts = host_facts(&cluster, |host| if host == "nas" { DEBIAN_13 } else { DEBIAN_12 });
+        let databases =
+            actual.map(|row| ("library".to_owned(), Fact::Present(serde_json::from_value(row).unwrap())));
+        let primary = PostgresFacts {
+            server_role: Fact::Present(ServerRole::Primary),
+            databases: databases.into_iter().collect(),
+            roles: BTreeMap::new(),
+            extensions: BTreeMap::new(),
+            schemas: BTreeMap::new(),
+            session_defaults: BTreeMap::new(),
+            grants: BTreeMap::new(),
+            ownership: BTreeMap::new(),
+            runtime_config: None,
+            elevated_privileges: None,
+        };
+        facts.get_mut("node2").unwrap().services.postgres.insert("5432".to_owned(), primary);
+        diagnostics(&cluster, &facts)
+    };
+    let warning = text("icu_locale = \"de-DE\"", None);
+    insta::assert_snapshot!(warning, @"the nodes run different operating systems (Debian 12, Debian 13), and the locale of library uses the system's collation: indexes may be corrupt after a failover; use one operating system");
+    assert_eq!(text("locale = \"en_US.UTF-8\"", None), warning);
+    assert_eq!(text("locale = \"C\"", None), "");
+    assert_eq!(text("", None), "");
+
+    let mut actual =
+        serde_json::json!({ "owner": "app", "connection_limit": -1, "lc_collate": "en_US.UTF-8" });
+    assert_eq!(text("", Some(actual.clone())), warning, "an imported database keeps its locale");
+    actual["builtin_locale"] = "C.UTF-8".into();
+    assert_eq!(text("", Some(actual)), "");
 }
 
 #[test]

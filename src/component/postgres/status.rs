@@ -1,7 +1,8 @@
 //! Reports replication slots in `status`: those whose consumer is lagging, and the logical slots
-//! that Patroni would drop.
+//! that Patroni would drop. The submodules add the server certificate and the collation versions.
 
 mod certificate;
+mod collations;
 
 use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
@@ -23,6 +24,7 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if host.has("patroni") {
         needs.queries.insert(probe_script(inventory));
         certificate::add_needs(inventory, needs);
+        collations::add_needs(inventory, needs);
     }
 }
 
@@ -49,6 +51,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         section.lines.push(("logical slots", text, LineSeverity::Warning));
     }
     certificate::add_expiry(cluster, &mut section);
+    collations::add_mismatches(cluster, &mut section);
     section
 }
 

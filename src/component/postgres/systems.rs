@@ -5,6 +5,7 @@ pub(crate) mod memory;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::config::objects::{PostgresDatabase, PostgresInstance};
 use super::config::{Packages, SynchronousMode};
 use crate::component::pgbackrest::systems::BackupVersions;
 use crate::facts::{Fact, Facts, HostIdentity};
@@ -162,21 +163,57 @@ impl<'a> SystemCompatibility<'a> {
         missing.into_values().map(describe).collect()
     }
 
-    /// Warns about mixed operating systems before PostgreSQL 17. Collation then comes from the C
-    /// library, so an index written on one system may be invalid on another.
+    /// Warns about mixed operating systems if a database sorts with the C library or ICU, because an
+    /// index written on one system may then be invalid on another.
     fn collation_warning(&self) -> Option<String> {
-        let postgres = &self.inventory.postgres;
+        let version = *self.inventory.postgres.version;
         let systems: BTreeSet<String> =
             self.hosts_with_role("postgres").map(|(_, facts)| facts.identity.os_display_name()).collect();
-        let may_differ = systems.len() > 1 && *postgres.version < 17;
-        may_differ.then(|| {
+        let databases = self.databases_with_system_collation();
+        let (subject, alternative) = if version < 17 {
+            (format!("PostgreSQL {version}"), ", or PostgreSQL 17 or later")
+        } else if databases.is_empty() {
+            return None;
+        } else {
+            (format!("the locale of {}", databases.join(", ")), "")
+        };
+        (systems.len() > 1).then(|| {
             format!(
-                "the nodes run different operating systems ({}), and PostgreSQL {} uses the system's collation: \
-                 indexes may be corrupt after a failover; use one operating system, or PostgreSQL 17 or later",
+                "the nodes run different operating systems ({}), and {subject} uses the system's collation: \
+                 indexes may be corrupt after a failover; use one operating system{alternative}",
                 systems.into_iter().collect::<Vec<_>>().join(", "),
-                postgres.version
             )
         })
+    }
+
+    /// Returns the declared databases that sort with the C library or ICU. An imported or adopted database can
+    /// have a locale that is not declared, so the primary's facts take precedence.
+    fn databases_with_system_collation(&self) -> Vec<&'a str> {
+        let postgres = &self.inventory.postgres;
+        let is_linguistic = |locale: &str| !matches!(locale, "C" | "POSIX");
+        let uses_system = |database: &&PostgresDatabase| {
+            let actual = self.hosts_with_role("patroni").find_map(|(_, facts)| {
+                facts
+                    .services
+                    .postgres
+                    .get(&postgres.port.to_string())?
+                    .databases
+                    .get(&*database.name)?
+                    .present()
+            });
+            match actual {
+                Some(actual) if actual.builtin_locale.is_some() => false,
+                Some(actual) => {
+                    actual.icu_locale.is_some() || actual.lc_collate.as_deref().is_some_and(is_linguistic)
+                }
+                None => {
+                    database.icu_locale.is_some() || database.locale.as_deref().is_some_and(is_linguistic)
+                }
+            }
+        };
+        let declared =
+            postgres.database.iter().filter(|database| database.instance == PostgresInstance::Cluster);
+        declared.filter(uses_system).map(|database| &*database.name).collect()
     }
 
     fn unknown_systems_warning(&self) -> Option<String> {
