@@ -9,7 +9,7 @@ use serde_json::json;
 use super::{block_on, consent, status};
 use crate::cli::{Globals, ImportCommand, ImportSourceArgs};
 use crate::component::dr::operations::guards;
-use crate::component::postgres::operations::import::responses::{ImportAssessment, ImportStatus};
+use crate::component::postgres::operations::import::responses::ImportAssessment;
 use crate::component::postgres::operations::import::session::ImportSession;
 use crate::component::postgres::operations::import::source_url::check_source_url;
 use crate::error::{Exit, Failure, Reason};
@@ -107,7 +107,7 @@ async fn copy(
 }
 
 async fn show_status(mut session: ImportSession<'_>) -> Result<Exit, Failure> {
-    let imports: Vec<ImportStatus> = session.agent.call("status", json!({})).await?;
+    let imports = session.list_imports().await?;
     output::print_status(session.ui, &imports)?;
     Ok(if imports.iter().any(|import| import.problem.is_some()) { Exit::Differs } else { Exit::Clean })
 }

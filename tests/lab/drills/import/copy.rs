@@ -1,19 +1,18 @@
 //! Drills for `hacluster import`, from a source whose administrator is not a superuser.
 
+use super::client::{SOURCE, STAGING, command, import, primary};
 use super::shop::{Writer, expect_sql, install_server, sql};
-use crate::command::{Output, Result, TimedCommand, ensure, signal, wait_for};
+use super::{behavior, coverage};
+use crate::command::{Result, ensure, signal, wait_for};
 use crate::lab::seconds;
 use crate::stage::Stage;
 
-const SOURCE: &str = "nas";
 const URL: &str = "postgresql://admin@192.168.15.50/shop";
-const PASSWORD: &str = r"it's a: \ secret";
 const SOURCE_THEN_CLUSTER: &str = "192.168.15.50 192.168.15.200";
 const REPLICATE: &[&str] = &["replicate", URL, "--auto-approve"];
 const CUTOVER: &[&str] = &["cutover", "shop", "--confirm", "cold"];
 const ABORT: &[&str] = &["abort", "shop", "--auto-approve"];
 const REOPEN: &str = "ALTER DATABASE \"shop\" ALLOW_CONNECTIONS true";
-const STAGING: &str = "select datname from pg_database where datname like 'hacluster%'";
 const SOURCE_TRACES: &str =
     "select slot_name from pg_replication_slots union select pubname from pg_publication";
 const MAX_PAUSE_SECONDS: f64 = 10.0;
@@ -27,30 +26,6 @@ fn set_up(stage: &mut Stage) -> Result {
     stage.expect(0, &["secrets", "init"])?;
     stage.hacluster_with_stdin(&["secrets", "set", "postgres-app"], "app-password")?.ok()?;
     stage.expect(0, &["apply", "--auto-approve"]).map(drop)
-}
-
-fn command(stage: &Stage, args: &[&str]) -> TimedCommand {
-    stage
-        .workdir
-        .hacluster(&stage.lab, seconds(900), &[&["import"], args].concat())
-        .env("PGPASSWORD", PASSWORD)
-}
-
-/// Runs `hacluster import`, and checks its exit status and that its output contains `text`.
-fn import(stage: &Stage, args: &[&str], status: i32, text: &str) -> Result<Output> {
-    let output = command(stage, args).run()?;
-    let printed = output.combined();
-    ensure!(
-        output.status == status && printed.contains(text),
-        "expected {status} and {text:?}: {}",
-        output.describe()
-    );
-    ensure!(!printed.contains(" secret"), "the password was printed: {}", output.describe());
-    Ok(output)
-}
-
-fn primary(stage: &Stage) -> Result<String> {
-    stage.cluster()?.leader("node1")
 }
 
 fn expect_no_traces(stage: &Stage, primary: &str) -> Result {
@@ -69,6 +44,8 @@ pub(super) fn survives_faults(stage: &mut Stage) -> Result<String> {
     refuses_unsuitable_source(stage)?;
     cleans_up_after_interruptions(stage)?;
     dumps_and_restores(stage)?;
+    coverage::proves_replication(stage)?;
+    behavior::names_differences(stage)?;
     let writer = Writer::start(stage, SOURCE, SOURCE_THEN_CLUSTER)?;
     refuses_unsafe_cutovers(stage)?;
     let (before, _) = writer.finish(stage)?;
@@ -177,7 +154,12 @@ fn refuses_unsafe_cutovers(stage: &mut Stage) -> Result {
     sql(stage, &primary, &staging, "update orders set created = now() where id = 1")?;
     import(stage, CUTOVER, 1, "public.orders (different checksum)")?;
     sql(stage, &primary, &staging, "alter table orders add check (false) not valid")?;
-    import(stage, &["status"], 2, "the subscription is not running")?;
+    import(
+        stage,
+        &["status"],
+        2,
+        "the subscription is not running: new row for relation \"orders\" violates",
+    )?;
 
     sql(stage, SOURCE, "shop", "alter role admin nologin")?;
     import(stage, ABORT, 1, "--force")?;

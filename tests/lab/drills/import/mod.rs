@@ -1,6 +1,9 @@
 //! Drills that bring the data of a single PostgreSQL server into a cluster.
 
+mod behavior;
+mod client;
 mod copy;
+mod coverage;
 mod in_place;
 mod shop;
 
@@ -14,7 +17,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Fresh,
         modifies_hosts: true,
-        expected: "a failed or interrupted import leaves no trace; a cutover works after a failover",
+        expected: "an import names every loss, and leaves no trace if it fails; a cutover works after a failover",
         run: copy::survives_faults,
     },
     Drill {

@@ -55,4 +55,7 @@ pub(crate) struct ImportStatus {
     /// The WAL that the source keeps for the import's slot.
     pub retained_wal_bytes: Option<u64>,
     pub problem: Option<String>,
+    /// The name of the subscription, if it is not running.
+    #[serde(skip_serializing)]
+    pub stopped_subscription: Option<String>,
 }

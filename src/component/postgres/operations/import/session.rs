@@ -1,10 +1,12 @@
 //! One run of `import`: the agent on the primary, the lock, the history record and Ctrl-C handling.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::responses::ImportOutcome;
+use super::responses::{ImportOutcome, ImportStatus};
+use super::worker_log::{LOG_COMMAND, last_worker_error};
 use crate::component::host_agent::{agent_command, python_modules};
 use crate::connection::connect;
 use crate::connection::host_agent::HostAgent;
@@ -21,8 +23,9 @@ use crate::workspace::state_dir::inventory_state_dir;
 
 /// The agent's modules. Each module is listed after the modules that it imports.
 const MODULES: &[(&str, &str)] = python_modules!(
-    "import_agent": "capabilities", "database", "servers", "catalog", "staging", "assessment", "transfer",
-    "comparison", "replication", "cutover", "requests"
+    "import_agent": "capabilities", "database", "servers", "catalog", "staging", "findings", "collations",
+    "omissions", "replicability", "roles", "settings", "assessment", "transfer", "comparison", "replication",
+    "coverage", "cutover", "requests"
 );
 
 pub(crate) struct ImportSession<'a> {
@@ -64,6 +67,22 @@ impl<'a> ImportSession<'a> {
             }
         }
         Ok(members)
+    }
+
+    /// Returns the unfinished imports. The problem of a stopped subscription includes its last error.
+    pub(crate) async fn list_imports(&mut self) -> Result<Vec<ImportStatus>, Failure> {
+        let mut imports: Vec<ImportStatus> = self.agent.call("status", json!({})).await?;
+        for import in &mut imports {
+            // The agent runs as postgres, which cannot read the journal.
+            if let Some(subscription) = &import.stopped_subscription
+                && let Some(link) = self.links.get(&self.agent.host)
+                && let Ok(log) = link.run(LOG_COMMAND, Duration::from_secs(20), None).await
+                && let Some(error) = last_worker_error(&log.stdout_text(), subscription)
+            {
+                import.problem = Some(format!("the subscription is not running: {error}"));
+            }
+        }
+        Ok(imports)
     }
 
     /// Runs a request under the cluster lock, records it in the history as `command`, and passes its result

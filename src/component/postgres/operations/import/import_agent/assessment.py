@@ -6,9 +6,23 @@ import shlex
 from host_agent.process import AgentError, Json
 
 from .capabilities import has_locale
-from .catalog import Contents, DatabaseProperties, Relation, abbreviate, has_large_objects, referenced_roles
+from .catalog import (
+    Contents,
+    DatabaseProperties,
+    Relation,
+    abbreviate,
+    has_large_objects,
+    names_where,
+    referenced_roles,
+)
+from .collations import check_collation_versions, read_collations
 from .database import Session, SqlError
+from .findings import Findings
+from .omissions import check_omissions
+from .replicability import check_keys, check_triggers
+from .roles import check_attributes, check_memberships, check_superuser_objects
 from .servers import Source
+from .settings import check_database_settings, check_server_settings, read_defaults
 from .staging import Staging
 
 OLDEST_VERSION = 12
@@ -17,18 +31,45 @@ UNSUPPORTED_EXTENSIONS = {
     "timescaledb": "follow TimescaleDB's own migration procedure",
     "pg_cron": "pass --exclude-extension pg_cron --exclude-schema cron, and schedule the jobs again afterwards",
 }
-MEMBERSHIPS = "select distinct pg_get_userbyid(member), pg_get_userbyid(roleid) from pg_auth_members order by 1, 2"
+UNREADABLE_LARGE_OBJECTS = """
+select count(*) from pg_largeobject_metadata
+where current_setting('is_superuser') = 'off' and current_setting('lo_compat_privileges') = 'off' and not exists (
+    select from aclexplode(coalesce(lomacl, acldefault('L', lomowner)))
+    where privilege_type = 'SELECT' and (grantee = 0 or pg_has_role(grantee, 'usage')))
+"""
+LOCK_TABLE_SIZE = """
+select current_setting('max_locks_per_transaction')::int
+    * (current_setting('max_connections')::int + current_setting('max_prepared_transactions')::int)
+"""
 
 
 @dataclasses.dataclass
-class Report:
+class Report(Findings):
     source: str
     source_version: int
     database: str
     bytes: int = 0
     tables: int = 0
-    errors: list[Json] = dataclasses.field(default_factory=list)
-    warnings: list[Json] = dataclasses.field(default_factory=list)
+
+
+def check_behavior(
+    findings: Findings, source: Source, session: Session, staging: Staging, contents: Contents, *, is_replicated: bool
+) -> None:
+    """Warns about the differences that a comparison of rows does not show."""
+    record, admin, needed = staging.record, staging.cluster.admin, referenced_roles(session)
+    check_memberships(findings, session, admin, needed)
+    check_attributes(findings, session, admin, needed, record.excluded_schemas)
+    check_server_settings(findings, source, staging)
+    check_omissions(findings, session, record, contents, is_replicated=is_replicated)
+
+
+def review_before_cutover(source: Source, session: Session, staging: Staging, contents: Contents) -> list[str]:
+    """Returns the differences in behavior as warnings. Either server can have changed since the copy."""
+    findings = Findings()
+    check_behavior(findings, source, session, staging, contents, is_replicated=True)
+    check_database_settings(findings, session, staging)
+    check_triggers(findings, session, contents.logged_tables)
+    return findings.as_lines()
 
 
 class Assessment:
@@ -45,17 +86,12 @@ class Assessment:
         self.contents = Contents.read(session, self.record.excluded_schemas)
         self.report = Report(source.description, session.version, self.record.database)
         self.report.tables = len(self.contents.tables)
+        self.error, self.warn = self.report.error, self.report.warn
+        self.collations = read_collations(session)
         self.properties = self.choose_properties()
 
-    def error(self, check: str, message: str, hint: str) -> None:
-        self.report.errors.append({"check": check, "message": message, "hint": hint})
-
-    def warn(self, check: str, message: str, hint: str) -> None:
-        self.report.warnings.append({"check": check, "message": message, "hint": hint})
-
     def names_where(self, relations: list[Relation], condition: str) -> str:
-        query = f"select oid::regclass::text from pg_class where oid = any(%s::oid[]) and ({condition}) order by 1"
-        return abbreviate(self.session.column(query, [relation.oid for relation in relations]))
+        return names_where(self.session, relations, condition)
 
     def choose_properties(self) -> DatabaseProperties:
         """Returns the properties of the cluster's empty database if it exists, and otherwise those of the source."""
@@ -63,7 +99,9 @@ class Assessment:
         assert original is not None
         chosen = DatabaseProperties.read(self.admin, self.record.database) or original
         self.record.connection_limit, self.record.comment = chosen.connection_limit, original.comment
-        if chosen.describe_locale() != original.describe_locale():
+        is_kept = chosen.describe_locale() == original.describe_locale()
+        check_collation_versions(self.report, self.session, self.admin, original if is_kept else None)
+        if not is_kept:
             self.warn(
                 "locale",
                 f"the locale changes from {original.describe_locale()} to {chosen.describe_locale()}",
@@ -96,20 +134,26 @@ class Assessment:
         if short := [host for host, member in members.items() if member["free_bytes"] < needed]:
             message = f"the data and its WAL need {needed >> 20} MiB, which is not free on {abbreviate(short)}"
             self.error("disk_space", message, "enlarge the file system of the data directory")
-        for locale in {self.properties.locale["lc_collate"], self.properties.locale["lc_ctype"]}:
+        locales = {self.properties.locale["lc_collate"], self.properties.locale["lc_ctype"]}
+        required = locales.union(*(collation.locales for collation in self.collations))
+        defaults = read_defaults(self.session, self.source.database)
+        formats = {value for (_, key), value in defaults.items() if key.startswith("lc_") and value}
+        for locale in sorted(required | formats):
             if lacking := [host for host, member in members.items() if not has_locale(member, locale)]:
-                hint = "generate the locale there, or declare the database in the inventory and run `hacluster apply`"
-                self.error("locale", f"the locale {locale} is not installed on {abbreviate(lacking)}", hint)
+                # A running server does not find a locale that locale-gen adds to the archive.
+                hint = f'declare any database with `locale = "{locale}"`, and run `hacluster apply`'
+                report = self.error if locale in required else self.warn
+                report("locale", f"the locale {locale} is not installed on {abbreviate(lacking)}", hint)
         extensions = "select extname, extversion from pg_extension where extname <> all(%s) order by 1"
-        defaults: dict[str, str] = dict(self.admin.query("select name, default_version from pg_available_extensions"))
+        versions: dict[str, str] = dict(self.admin.query("select name, default_version from pg_available_extensions"))
         for name, version in self.session.query(extensions, self.record.excluded_extensions):
             if name in UNSUPPORTED_EXTENSIONS:
                 self.error("extension", f"the extension {name} cannot be imported", UNSUPPORTED_EXTENSIONS[name])
             elif lacking := [host for host, member in members.items() if name not in member["extensions"]]:
                 hint = f"add it to `extensions` in [[postgres.database]] and apply, or pass --exclude-extension {name}"
                 self.error("extension", f"the extension {name} is not installed on {abbreviate(lacking)}", hint)
-            elif defaults.get(name) != version:
-                message = f"the extension {name} changes from version {version} to {defaults.get(name)}"
+            elif versions.get(name) != version:
+                message = f"the extension {name} changes from version {version} to {versions.get(name)}"
                 self.warn("extension", message, "check the extension's release notes")
 
     def check_exclusions(self) -> None:
@@ -128,6 +172,9 @@ class Assessment:
         if names := self.names_where(self.contents.relations, f"relkind <> 'm' and {condition}"):
             hint = "connect as the owner, grant pg_read_all_data to the user, or pass --exclude-schema"
             self.error("privileges", f"the source user cannot read {names}", hint)
+        if count := self.session.value(UNREADABLE_LARGE_OBJECTS):
+            message = f"the source user cannot read {count} of the large objects"
+            self.error("privileges", message, "grant the owners' roles to the user")
         if names := self.names_where(self.contents.tables, "row_security_active(oid)"):
             message = f"row-level security can hide rows of {names} from the source user"
             self.error("row_security", message, "connect as a user with BYPASSRLS")
@@ -141,14 +188,15 @@ class Assessment:
                 f"these roles will be created without the right to log in: {abbreviate(self.record.created_roles)}",
                 "declare the users of your applications in [[postgres.user]], and run `hacluster apply`",
             )
-        granted = self.admin.query(MEMBERSHIPS)
-        if missing := [
-            f"{member} in {role}"
-            for member, role in self.session.query(MEMBERSHIPS)
-            if (member, role) not in granted and (role in needed or member in needed)
-        ]:
-            message = f"these role memberships are not imported: {abbreviate(missing)}"
-            self.warn("memberships", message, "declare those that you need with `member_of` in [[postgres.user]]")
+        check_superuser_objects(self.report, self.session, self.admin)
+
+    def check_lock_tables(self, is_replicated: bool) -> None:
+        """Warns if pg_dump or a new subscription, which lock all tables at once, leave few locks for other clients."""
+        subscribed = self.contents.logged_tables if is_replicated else []
+        for session, count in ((self.session, len(self.contents.relations)), (self.admin, len(subscribed))):
+            if count > (size := session.value(LOCK_TABLE_SIZE)) // 2:
+                message = f"the import takes {count} of the {size} locks that the {session.title} provides"
+                self.warn("locks", message, f"raise max_locks_per_transaction on the {session.title}")
 
     def check_idle(self) -> None:
         clients = self.session.value(
@@ -184,18 +232,10 @@ class Assessment:
         tables = self.contents.logged_tables
         if names := self.names_where(tables, "not pg_has_role(relowner, 'usage')"):
             self.error("ownership", f"the source user does not own {names}", "grant the owners' roles to the user")
-        # Publishing such a table would make the application's UPDATE and DELETE statements fail.
-        if names := self.names_where(tables, "relreplident <> 'f' and pg_get_replica_identity_index(oid) is null"):
-            hint = "add a primary key that is not deferrable, or run ALTER TABLE ... REPLICA IDENTITY FULL"
-            self.error("replica_identity", f"these tables have no key for replication: {names}", hint)
+        check_keys(self.report, self.session, tables)
+        check_triggers(self.report, self.session, tables)
         if has_large_objects(self.session):
             self.error("large_objects", "large objects cannot be replicated", "use `hacluster import dump`")
-        if names := self.names_where(self.contents.tables, "relpersistence = 'u'"):
-            message = f"unlogged tables are copied once, and their later changes are lost: {names}"
-            self.warn("unlogged", message, "to replicate such a table, run ALTER TABLE ... SET LOGGED first")
-        if names := self.names_where(self.contents.relations, "relkind = 'm'"):
-            message = f"materialized views are refreshed only during the initial copy: {names}"
-            self.warn("materialized_views", message, "run REFRESH MATERIALIZED VIEW after the cutover")
 
     def run(self, members: dict[str, Json], is_replicated: bool) -> Report:
         self.check_destination()
@@ -203,6 +243,8 @@ class Assessment:
         self.check_members(members)
         self.check_access()
         self.check_roles()
+        self.check_lock_tables(is_replicated)
+        check_behavior(self.report, self.source, self.session, self.staging, self.contents, is_replicated=is_replicated)
         if is_replicated:
             self.check_replication_server()
             self.check_replicated_objects()

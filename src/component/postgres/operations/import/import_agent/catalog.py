@@ -31,6 +31,7 @@ REFERENCED_ROLES = """
 select rolname from pg_roles r, pg_database d
 where datname = current_database() and rolname !~ '^pg_' and (r.oid = 10 or r.oid in (
     select refobjid from pg_shdepend where refclassid = 'pg_authid'::regclass
+        and classid not in ('pg_publication'::regclass, 'pg_subscription'::regclass)
         and (dbid = d.oid or classid = 'pg_database'::regclass and objid = d.oid)))
 order by 1
 """
@@ -97,7 +98,12 @@ class DatabaseProperties:
 
     def describe_locale(self) -> str:
         name = self.locale.get(f"{self.locale['locale_provider']}_locale", self.locale["lc_collate"])
-        return f"{name} ({self.locale['encoding']})"
+        details = [self.locale["encoding"]]
+        if self.locale["lc_ctype"] != self.locale["lc_collate"]:
+            details.append(f"LC_CTYPE {self.locale['lc_ctype']}")
+        if "icu_rules" in self.locale:
+            details.append(f"ICU rules {self.locale['icu_rules']}")
+        return f"{name} ({', '.join(details)})"
 
 
 def find_user_object(session: Session) -> str | None:
@@ -113,6 +119,12 @@ def referenced_roles(session: Session) -> list[str]:
 
 def has_large_objects(session: Session) -> bool:
     return bool(session.value("select exists (select from pg_largeobject_metadata)"))
+
+
+def names_where(session: Session, relations: list[Relation], condition: str) -> str:
+    """Returns a list for a message of the relations whose row in pg_class meets `condition`."""
+    query = f"select oid::regclass::text from pg_class where oid = any(%s::oid[]) and ({condition}) order by 1"
+    return abbreviate(session.column(query, [relation.oid for relation in relations]))
 
 
 def abbreviate(names: list[str]) -> str:

@@ -11,6 +11,7 @@ from host_agent.process import AgentError, Json, Progress, shielded, sleep, wait
 
 from .catalog import Contents, Relation, abbreviate, has_large_objects
 from .comparison import Comparison
+from .coverage import SchemaWatch, require_replicated
 from .database import Session, SqlError, identifier
 from .replication import WORKER_HINT, Replication
 from .staging import Staging
@@ -39,15 +40,17 @@ where datname = current_database() and locktype = 'object'
 class Cutover:
     def __init__(self, replication: Replication, source: Session, progress: Progress) -> None:
         self.replication, self.staging, self.source, self.progress = replication, replication.staging, source, progress
+        # The watch starts first, so that it covers every later check and comparison.
+        self.schema = SchemaWatch(replication, source)
         self.contents = Contents.read(source, self.staging.record.excluded_schemas)
 
     def check(self) -> None:
         """Fails if the cutover cannot succeed, and otherwise waits until the lag is small."""
         self.progress("checking the source")
         self.staging.check_destination()
+        self.check_unreplicated_changes()
         if schema_digest(self.replication.source, self.staging) != self.staging.record.schema_digest:
             raise AgentError("the source's schema has changed since the copy", self.replication.restart_hint)
-        self.check_unreplicated_changes()
         if users := self.source.column(PROTECTED_USERS):
             raise AgentError(
                 f"the source user cannot disconnect the sessions of {abbreviate(users)}",
@@ -56,8 +59,9 @@ class Cutover:
         self.wait_for_small_lag()
 
     def check_unreplicated_changes(self) -> None:
-        if Contents.read(self.source, self.staging.record.excluded_schemas) != self.contents:
-            raise AgentError("the source's schema has changed since the copy", self.replication.restart_hint)
+        """Fails if the source has changed in a way that replication omits. The last call follows its closing."""
+        self.schema.require_unchanged()
+        require_replicated(self.replication, self.source, self.contents)
         if has_large_objects(self.source):
             raise AgentError("the source now has large objects, which are not replicated", "import with a dump instead")
 

@@ -11,7 +11,9 @@ from .database import Session, SqlError, identifier, literal
 from .servers import Source
 from .staging import Staging
 
-WORKER_HINT = "`hacluster import status` shows the lag, and the primary's PostgreSQL log shows replication errors"
+WORKER_HINT = "`hacluster import status` shows the lag and the last replication error"
+# The subscription parses values as text, so the imported defaults of the database must not apply to it.
+WORKER_SETTINGS = {"lc_monetary": "C", "array_nulls": "on", "xmloption": "content", "role": "none"}
 
 
 class Replication:
@@ -56,6 +58,8 @@ class Replication:
             create = f"CREATE_REPLICATION_SLOT {self.name}_copy TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT"
             yield sender.query(create)[0][2]
             session.query("select pg_copy_logical_replication_slot(%s, %s, false)", f"{self.name}_copy", self.name)
+        for key, value in WORKER_SETTINGS.items():
+            self.admin.query(f"alter role current_user in database {self.name} set {key} = {literal(value)}")
         # Without streaming, transactions are applied one at a time, which `catch_up` relies on.
         options = "create_slot = false, copy_data = false, streaming = off"
         # By default, PostgreSQL 16 applies changes as the table's owner, which fails under forced row security.

@@ -9,18 +9,22 @@ from collections.abc import Iterator
 from host_agent.process import AgentError, Json, Progress, shielded, wait_until
 from host_agent.protocol import send, serve
 
-from .assessment import Assessment
+from .assessment import Assessment, review_before_cutover
 from .capabilities import describe_host
-from .catalog import Contents, has_large_objects
+from .catalog import Contents, Relation, abbreviate, has_large_objects
 from .comparison import Comparison
+from .coverage import require_replicated
 from .cutover import Cutover
 from .database import Session, SqlError
 from .replication import Replication
 from .servers import Cluster, Source
+from .settings import copy_database_settings
 from .staging import Record, Staging
-from .transfer import copy_database_settings, copy_snapshot, schema_digest
+from .transfer import copy_snapshot, schema_digest
 
 WRITE_COUNT = "select sum(n_tup_ins + n_tup_upd + n_tup_del) from pg_stat_user_tables"
+# A snapshot shows the file that a table had then, and the function returns its present file.
+IS_REWRITTEN = "select relfilenode is distinct from pg_relation_filenode(oid) from pg_class where oid = %s"
 # The problem and the next command for an import that no agent is working on.
 INTERRUPTED_PHASES = {
     "copying": ("the copy was interrupted", "abort"),
@@ -35,6 +39,16 @@ LOCK_KEY = 0x68616369
 def exported_snapshot(source: Source) -> Iterator[str]:
     with source.connect() as session, session.read_transaction():
         yield session.value("select pg_export_snapshot()")
+
+
+def is_lost_to_snapshot(session: Session, table: Relation) -> bool:
+    """Returns whether TRUNCATE or ALTER TABLE has replaced the rows that the session's snapshot had.
+
+    The table then appears empty, also to pg_dump, so a comparison would accept an empty copy.
+    """
+    # The first query locks the table, so that the second query describes the same file.
+    is_empty = not session.query(f"select from only {table.name} limit 1")
+    return is_empty and bool(session.value(IS_REWRITTEN, table.oid))
 
 
 class Requests:
@@ -79,8 +93,9 @@ class Requests:
             with start as snapshot:
                 if is_replicated:
                     staging.record.schema_digest = schema_digest(plan.source, staging, snapshot)
-                tables = self._copy_and_compare(plan, snapshot)
-                warnings = copy_database_settings(plan.session, staging)
+                self._copy_snapshot(plan, snapshot)
+                tables, warnings = self._compare_snapshot(plan, snapshot, is_replicated)
+                warnings += copy_database_settings(plan.session, staging)
             if is_replicated:
                 if not wait_until(replication.has_worker, 15):
                     warnings.append("the subscription has not started yet; see `hacluster import status`")
@@ -94,19 +109,36 @@ class Requests:
         with shielded():
             return {"tables": tables, "warnings": warnings + self._finish(staging, None)}
 
-    def _copy_and_compare(self, plan: Assessment, snapshot: str) -> list[Json]:
+    def _copy_snapshot(self, plan: Assessment, snapshot: str) -> None:
         with plan.session.read_transaction(snapshot):
             if Contents.read(plan.session, plan.record.excluded_schemas) != plan.contents:
                 raise AgentError("the source's schema has changed since the checks", "run the command again")
-            copy_snapshot(plan.source, plan.staging, snapshot, plan.report.bytes, self.progress)
+        if any(collation.locales for collation in plan.collations):
+            # A new database knows only the locales that were installed when the cluster was created.
             with plan.staging.connect() as target:
-                comparison = Comparison(plan.session, target)
-                for number, table in enumerate(plan.contents.tables, 1):
-                    self.progress(f"comparing {table.name}, table {number} of {plan.report.tables}")
-                    comparison.compare_table(table)
+                target.query("select pg_import_system_collations('pg_catalog')")
+        copy_snapshot(plan.source, plan.staging, snapshot, plan.report.bytes, self.progress)
+
+    def _compare_snapshot(self, plan: Assessment, snapshot: str, is_replicated: bool) -> tuple[list[Json], list[str]]:
+        """Returns the compared tables and warnings."""
+        rewritten = []
+        with plan.staging.connect() as target:
+            comparison = Comparison(plan.session, target)
+            for number, table in enumerate(plan.contents.tables, 1):
+                self.progress(f"comparing {table.name}, table {number} of {plan.report.tables}")
+                # One transaction for all tables would keep a lock on each of their indexes.
+                with plan.session.read_transaction(snapshot):
+                    if is_lost_to_snapshot(plan.session, table):
+                        rewritten.append(table.name)
+                    else:
+                        comparison.compare_table(table)
+            with plan.session.read_transaction(snapshot):
                 if has_large_objects(plan.session):
                     comparison.compare_large_objects()
-                return comparison.require_equal()
+        tables, message = comparison.require_equal(), "these tables were truncated or rewritten during the copy"
+        if rewritten and not is_replicated:
+            raise AgentError(f"{message}: {abbreviate(rewritten)}", "stop the applications, and run the command again")
+        return tables, [f"{message}, so they are not compared yet: {abbreviate(rewritten)}"] if rewritten else []
 
     def _undo_copy(self, staging: Staging) -> str:
         """Removes a failed copy, and returns a description of the resulting state."""
@@ -132,10 +164,12 @@ class Requests:
                 replication = self._require_replication(staging)
                 with replication.source.connect() as session:
                     status |= replication.lag(session)
+                    require_replicated(replication, session, Contents.read(session, record.excluded_schemas))
                 # A worker that fails on a change is restarted at once, so one sample is not enough.
                 has_worker = replication.has_worker
                 if not wait_until(has_worker, 3) or wait_until(lambda: not has_worker(), 1):
-                    raise AgentError("the subscription is not running", "see the primary's PostgreSQL log")
+                    status["stopped_subscription"] = replication.name
+                    raise AgentError("the subscription is not running", "see `hacluster logs postgres`")
             elif not is_busy:
                 problem, command = INTERRUPTED_PHASES[record.phase]
                 raise AgentError(problem, f"run `hacluster import {command} {shlex.quote(record.database)}`")
@@ -163,12 +197,14 @@ class Requests:
             cutover = Cutover(replication, session, self.progress)
             cutover.check()
             tables = cutover.compare()
+            warnings = review_before_cutover(replication.source, session, staging, cutover.contents)
             if is_check:
-                return {"tables": tables}
+                cutover.check_unreplicated_changes()
+                return {"tables": tables, "warnings": warnings}
             pause = cutover.switch()
             self.final_warning = f"the cutover is complete: the source is closed, and the cluster serves {database}"
             with shielded():
-                warnings = self._finish(staging, session)
+                warnings += self._finish(staging, session)
         return {
             "tables": tables,
             "pause_seconds": pause,

@@ -42,7 +42,8 @@ class Cluster:
 
     def conninfo(self, database: str) -> str:
         # An imported database can have a default role without privileges.
-        options = f"{MONEY_FORMAT} -c role=none"
+        # pg_restore commits each object. It need not wait for the disk, because the agent's next commit does.
+        options = f"{MONEY_FORMAT} -c role=none -c synchronous_commit=off"
         return make_dsn(
             host="/var/run/postgresql", port=self.port, dbname=database, options=options, application_name=APPLICATION
         )
@@ -51,6 +52,10 @@ class Cluster:
         session = Session("cluster", self.conninfo(database))
         session.query(CLUSTER_SETTINGS)
         return session
+
+    def connect_with_defaults(self) -> Session:
+        """Returns a session in which RESET gives the server's own settings."""
+        return Session("cluster", make_dsn(self.conninfo("postgres"), options=""))
 
     @functools.cached_property
     def admin(self) -> Session:
@@ -81,6 +86,11 @@ class Source:
 
     def connect(self, *, is_replication: bool = False) -> Session:
         return Session("source", self.conninfo, is_replication=is_replication)
+
+    def connect_with_defaults(self) -> Session:
+        """Returns a session in which RESET gives the server's own settings."""
+        options = self.parameters["options"].removesuffix(MONEY_FORMAT)
+        return Session("source", make_dsn(self.conninfo, options=options))
 
     def connect_to(self, database: str) -> Session:
         return Session("source", make_dsn(self.conninfo, dbname=database))

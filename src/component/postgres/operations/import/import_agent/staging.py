@@ -110,6 +110,8 @@ class Staging:
         statements = [
             f"alter database {record.id} rename to {final}",
             f"alter database {final} connection limit {record.connection_limit:d}",
+            # These defaults were set for the subscription.
+            f"alter role current_user in database {final} reset all",
         ]
         if self.check_destination():
             statements.insert(0, f"alter database {final} rename to {record.id}_replaced")

@@ -1,4 +1,4 @@
-"""Copies the schema, rows, settings and sequences of the source into the staging database."""
+"""Copies the schema, rows and sequences of the source into the staging database."""
 
 import contextlib
 import hashlib
@@ -8,7 +8,7 @@ import tempfile
 from host_agent.process import AgentError, Progress, run, sleep
 
 from .catalog import Relation
-from .database import Session, SqlError, identifier, literal
+from .database import Session, identifier, literal
 from .servers import Source
 from .staging import Staging
 
@@ -19,22 +19,6 @@ select concat_ws(', ', 'copied ' || pg_size_pretty(pg_database_size(current_data
     (select 'indexing ' || min(relid::regclass::text) from pg_stat_progress_create_index
         where datname = current_database()))
 """
-DATABASE_GRANTS = """
-select case grantee when 0 then 'public' else grantee::regrole::text end, privilege_type, is_grantable
-from pg_database, aclexplode(coalesce(datacl, acldefault('d', datdba))) where datname = current_database()
-"""
-# A role's general settings come first, so that its settings for this database replace them.
-SETTINGS = """
-select rolname, unnest(setconfig) from pg_db_role_setting left join pg_roles r on r.oid = setrole
-where setdatabase in (0, (select oid from pg_database where datname = current_database())) order by setdatabase
-"""
-# These settings refer to files of the old server.
-SKIPPED_SETTINGS = {
-    "default_tablespace",
-    "temp_tablespaces",
-    "local_preload_libraries",
-    "session_preload_libraries",
-}
 
 
 def dump_command(source: Source, staging: Staging, snapshot: str | None) -> list[str]:
@@ -81,32 +65,6 @@ def copy_snapshot(source: Source, staging: Staging, snapshot: str, size: int, pr
             raise AgentError(f"cannot copy the database: {output.strip()[-2000:]}")
         progress("collecting planner statistics")
         target.query("analyze")
-
-
-def copy_database_settings(source: Session, staging: Staging) -> list[str]:
-    """Copies the grants and settings of the database itself, which a dump omits. Returns warnings."""
-    admin, name, warnings = staging.cluster.admin, staging.name, []
-    admin.query(f"revoke all on database {name} from public")
-    for grantee, privilege, is_grantable in source.query(DATABASE_GRANTS):
-        admin.query(f"grant {privilege} on database {name} to {grantee} {'with grant option' if is_grantable else ''}")
-    roles = admin.column("select rolname from pg_roles where not rolsuper")
-    for role, setting in source.query(SETTINGS):
-        key, _, value = setting.partition("=")
-        if role and role not in roles:
-            continue
-        if key in SKIPPED_SETTINGS or (key == "default_transaction_read_only" and not role):
-            warnings.append(f"the setting {key} was not imported")
-            continue
-        alter = f"alter role {identifier(role)} in database {name}" if role else f"alter database {name}"
-        statement = f"{alter} set {identifier(key)} = {literal(value)}"
-        if key == "search_path":
-            # A quoted list would be stored as the name of a single schema.
-            statement = f"select set_config('{key}', {literal(value)}, true); {alter} set {key} from current"
-        try:
-            admin.query(statement)
-        except SqlError as error:
-            warnings.append(f"the setting {key} was not imported: {error}")
-    return warnings
 
 
 def copy_sequences(source: Session, target: Session, sequences: list[Relation]) -> None:
