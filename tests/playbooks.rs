@@ -8,6 +8,7 @@
 mod alerts;
 mod backup;
 mod certificate_names;
+mod collectors;
 mod consul_nomad;
 mod dashboards;
 mod databases;

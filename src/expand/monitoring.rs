@@ -75,6 +75,11 @@ impl Declared {
             rule["name"] = json!(name.get_ref());
             rule["for"] = json!(alert.duration.get_ref());
             rule["expr"] = json!(scope.render(expr, &scope.context)?.trim());
+            let keep_firing = alert.keep_firing.as_ref().map(|query| scope.render(query, &scope.context));
+            rule["keep_firing"] = json!(keep_firing.transpose()?.as_deref().map(str::trim));
+            rule["effects"] = json!(alert.effects());
+            let targets = &scope.playbook.monitoring().metrics;
+            rule["jobs"] = targets.iter().map(|target| target.job.get_ref().as_str()).collect();
             self.alerts.push(rule);
         }
         Ok(())

@@ -323,6 +323,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E231", "`[monitoring]` names an alert that does not exist, or sets an invalid threshold."),
     ("HAC-W232", "`[monitoring]` has no receiver, so nobody is notified of an alert."),
     ("HAC-W233", "The only monitoring node has no heartbeat, so its own failure is not reported."),
+    ("HAC-W330", "A mail receiver logs in without TLS, which Alertmanager refuses for most servers."),
     ("HAC-E239", "A playbook's `[[dashboard]]` table is invalid."),
     ("HAC-E168", "An output has an invalid name, or the same name as another output."),
 ];

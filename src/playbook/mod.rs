@@ -11,6 +11,7 @@
 //! The steps of a built-in playbook are parsed on first use, to shorten the start-up time.
 
 mod check;
+mod alert_effect;
 mod dashboard;
 mod model;
 mod monitoring;
@@ -19,6 +20,7 @@ mod patch;
 mod read;
 mod step_aliases;
 
+pub use alert_effect::Effect;
 pub use dashboard::{DASHBOARD_CODE, Dashboard};
 pub use model::{Diagnosis, Once, PackageList, Phase, Playbook, Step, StepKind};
 pub use monitoring::{Alert, MONITORING_CODE, Monitoring, Target};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
+use super::alert_effect::Effect;
 use super::dashboard::Dashboard;
 use crate::duration;
 use crate::problem::Problem;
@@ -41,6 +42,8 @@ pub struct Alert {
     pub name: Spanned<String>,
     /// A template for the query, in which `$threshold` stands for the threshold.
     pub expr: Spanned<String>,
+    /// A template for the query that selects the firing series, `$fault`, whose recovery cannot be measured.
+    pub keep_firing: Option<Spanned<String>>,
     #[serde(rename = "for")]
     pub duration: Spanned<String>,
     pub severity: Severity,
@@ -51,7 +54,7 @@ pub struct Alert {
     pub impact: String,
     pub command: String,
     pub runbook: String,
-    /// The alerts that follow from this one. `*` stands for all alerts of the same node.
+    /// The alerts that follow from this one, in the syntax of [`Effect`].
     #[serde(default)]
     pub suppresses: Vec<String>,
     pub muted_during: Option<Maintenance>,
@@ -77,6 +80,13 @@ pub enum Maintenance {
     Patch,
 }
 
+impl Alert {
+    /// Returns the valid entries of `suppresses`.
+    pub fn effects(&self) -> Vec<Effect> {
+        self.suppresses.iter().filter_map(|entry| Effect::parse(entry)).collect()
+    }
+}
+
 impl Monitoring {
     /// Returns the errors that can be found without an inventory.
     pub(super) fn check(&self, source: &Arc<Source>) -> Vec<Problem> {
@@ -91,7 +101,27 @@ impl Monitoring {
         });
         let mut problems: Vec<Problem> = invalid_names.collect();
         problems.extend(self.dashboards.iter().filter_map(|dashboard| dashboard.check(source)));
-        for Alert { name, expr, duration, threshold, .. } in &self.alerts {
+        for Alert { name, expr, duration, threshold, keep_firing, suppresses, .. } in &self.alerts {
+            for entry in suppresses.iter().filter(|entry| entry.contains(['{', '('])) {
+                if Effect::parse(entry).is_none() {
+                    let message = format!("the alert {name} cannot suppress {entry:?}");
+                    problems.push(problem(
+                        name,
+                        message,
+                        r#"write NAME, NAME{label="value"} or NAME on (label)"#,
+                    ));
+                }
+            }
+            if let Some(query) = keep_firing
+                && !(query.get_ref().is_empty() || query.get_ref().contains("$fault"))
+            {
+                let message = format!("`keep_firing` of the alert {name} does not select from `$fault`");
+                problems.push(problem(
+                    query,
+                    message,
+                    "write, for example, `$fault and on () absent(METRIC)`",
+                ));
+            }
             if duration::parse(duration.get_ref()).is_none() {
                 let message = format!("`for` of the alert {name} is not a duration");
                 problems.push(problem(duration, message, &format!("write {}", duration::SYNTAX)));

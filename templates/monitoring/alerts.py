@@ -6,6 +6,8 @@ hacluster-alerts test             sends a test notification, and reports the res
 hacluster-alerts silence REQUEST  creates a silence from a JSON object
 hacluster-alerts unsilence ID     ends a silence
 hacluster-alerts sent SECONDS     the first notification of an alert that began in the last SECONDS
+hacluster-alerts targets          the targets that Prometheus cannot scrape, with their errors
+hacluster-alerts probe URL        repeats the probe of a URL, and prints its log
 """
 
 import json
@@ -107,7 +109,7 @@ def request_counts() -> dict[str, tuple[float, float]]:
     counts = {}
     for receiver in api("receivers"):
         name, _, kind = receiver["name"].partition("/")
-        if kind:
+        if kind == "notices":
             failed = sum(value for other, value in failures if other == name)
             counts[name] = (sum(value for other, value in totals if other == name) - failed, failed)
     return counts
@@ -176,15 +178,34 @@ def first_notification(seconds: str) -> Object | None:
     return {"alert": name, "seconds": min(accepted) - start} if accepted else None
 
 
+def failing_targets() -> list[Object]:
+    targets = json.loads(request("prometheus", "/api/v1/targets"))["data"]["activeTargets"]
+    return [
+        {"job": target["labels"]["job"], "instance": target["labels"]["instance"], "error": target["lastError"]}
+        for target in targets
+        if target["health"] != "up"
+    ]
+
+
+def probe_log(url: str) -> list[str]:
+    module, target = ("tcp", url.removeprefix("tcp://")) if url.startswith("tcp://") else ("http", url)
+    query = ["-G", "-d", f"module={module}&debug=true", "--data-urlencode", f"target={target}"]
+    command = ["curl", "-qsS", "--noproxy", "*", "-H", "X-Prometheus-Scrape-Timeout-Seconds: 10"]
+    output = subprocess.check_output([*command, *query, "http://127.0.0.1:19115/probe"], text=True)
+    return [line.partition(" msg=")[2] for line in output.splitlines() if " msg=" in line]
+
+
 COMMANDS: dict[str, Callable[..., object]] = {
     "list": list_alerts,
     "test": send_test,
     "silence": create_silence,
     "unsilence": end_silence,
     "sent": first_notification,
+    "targets": failing_targets,
+    "probe": probe_log,
 }
 
 if __name__ == "__main__":
     if len(sys.argv) < 2 or sys.argv[1] not in COMMANDS:
         sys.exit(__doc__)
-    print(json.dumps(COMMANDS[sys.argv[1]](*sys.argv[2:])))
+    print(json.dumps(COMMANDS[sys.argv[1]](*sys.argv[2:]), indent=1 if sys.argv[1] in ("targets", "probe") else None))

@@ -4,19 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
-use std::process::Command;
 
 use hacluster::inventory;
 use hacluster::playbook::{self, Alert};
 use serde::Deserialize;
-use serde_json::json;
 
 use super::Cluster;
 use super::key_effects::{base_inventory, set_value};
 
-/// What precedes each rule in the rendered file.
-const RULE: &str = "\n      - ";
-const SCRAPE_SECONDS: u64 = 15;
+mod promtool;
+mod series;
+
+use promtool::{messages, mismatch, only, report_unless};
 
 #[derive(Deserialize)]
 struct Cases {
@@ -30,8 +29,8 @@ struct Cases {
 struct AlertCase {
     fires: Vec<String>,
     silent: Vec<String>,
-    /// Another alert that this one counts, and that fires in both cases.
-    counts: Option<String>,
+    /// The series with which a firing alert ends, if those of `silent` are not a recovery.
+    ends: Option<Vec<String>>,
 }
 
 /// Series that all rules are evaluated on, and the alerts that must fire within 12 minutes.
@@ -41,6 +40,11 @@ struct Scenario {
     name: String,
     series: Vec<String>,
     fires: Vec<String>,
+    /// The alerts that fire without interruption from their start until the end.
+    #[serde(default)]
+    lasts: Vec<String>,
+    /// The summaries of the alerts that are firing after five minutes.
+    reports: Option<Vec<String>>,
 }
 
 fn cases() -> Cases {
@@ -72,58 +76,14 @@ fn region_rules() -> String {
     Cluster::from_inventory(inventory).file_text("us1/file:/etc/hacluster-monitoring/rules.yml")
 }
 
-/// Returns a rules file with the recording rules and the alerts in `names`.
-fn only(rules: &str, names: &[&str]) -> String {
-    let is_kept = |rule: &&str| {
-        let name = rule.strip_prefix("alert: ").and_then(|rule| rule.lines().next());
-        name.is_none_or(|name| names.contains(&name))
-    };
-    rules.split(RULE).filter(is_kept).collect::<Vec<_>>().join(RULE)
-}
-
-/// Converts `SELECTOR VALUES` to promtool's notation. The last value, or `START+STEP`, lasts until the end.
-fn input_series(text: &str, seconds: u64) -> serde_json::Value {
-    let (selector, values) =
-        text.split_at(text.rfind('}').map_or_else(|| text.find(' ').unwrap(), |at| at + 1));
-    json!({ "series": selector, "values": format!("{}x{}", values.trim(), seconds / SCRAPE_SECONDS) })
-}
-
-/// Returns promtool's report if the alerts that fire on `series` are not exactly `expected`.
-fn mismatch(rules: &str, series: &[String], seconds: u64, expected: &[String]) -> Option<String> {
-    let fired =
-        format!(r#"group by (alertname) (count_over_time(ALERTS{{alertstate="firing"}}[{seconds}s]))"#);
-    let sample = |name: &String| json!({ "labels": format!(r#"{{alertname="{name}"}}"#), "value": 1 });
-    let test = json!({
-        "rule_files": ["rules.yml"],
-        "evaluation_interval": if seconds > 3600 { "1m" } else { "10s" },
-        "tests": [{
-            "interval": format!("{SCRAPE_SECONDS}s"),
-            "input_series": series.iter().map(|text| input_series(text, seconds)).collect::<Vec<_>>(),
-            "promql_expr_test": [{
-                "expr": fired,
-                "eval_time": format!("{seconds}s"),
-                "exp_samples": expected.iter().map(sample).collect::<Vec<_>>(),
-            }],
-        }],
-    });
-    let dir = tempfile::tempdir().unwrap();
-    fs::write(dir.path().join("rules.yml"), rules).unwrap();
-    fs::write(dir.path().join("test.yml"), test.to_string()).unwrap();
-    let output = Command::new("promtool").args(["test", "rules", "test.yml"]).current_dir(&dir).output();
-    let output =
-        output.unwrap_or_else(|error| panic!("cannot run promtool, which tests/all installs: {error}"));
-    (!output.status.success())
-        .then(|| String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into())
-}
-
 fn seconds_of(duration: &str) -> u64 {
     let (number, unit) = duration.split_at(duration.len() - 1);
     let units = BTreeMap::from([("s", 1), ("m", 60), ("h", 3600), ("d", 86400)]);
     number.parse::<u64>().unwrap() * units[unit]
 }
 
-#[test]
-fn every_alert_fires_and_stays_silent() {
+/// Runs `test` for each built-in alert with its rules and cases, and fails with all reports that it returns.
+fn check_every_alert(mut test: impl FnMut(&Alert, &str, &AlertCase) -> Option<String>) {
     let variants = [
         rules_with(
             "'monitoring.probes' = ['https://example.org']\n'node.power_feed' = 'a'\n'truenas.power_feed' = 'a'",
@@ -142,17 +102,91 @@ fn every_alert_fires_and_stays_silent() {
         let name = alert.name.get_ref();
         let rules = variants.iter().find(|rules| rules.contains(&format!("alert: {name}\n")));
         let rules = rules.unwrap_or_else(|| panic!("no variant enables {name}"));
-        let rules = only(rules, &[name, cases[name].counts.as_ref().unwrap_or(name)]);
-        let seconds = seconds_of(alert.duration.get_ref()) + 600;
-        let AlertCase { fires, silent, counts } = &cases[name];
-        let others = Vec::from_iter(counts.clone());
-        for (series, expected) in [(fires, [others.clone(), vec![name.clone()]].concat()), (silent, others)] {
-            if let Some(report) = mismatch(&rules, series, seconds, &expected) {
-                writeln!(failures, "{name}: {report}").unwrap();
-            }
+        if let Some(report) = test(alert, &only(rules, &[name]), &cases[name]) {
+            writeln!(failures, "{name}: {report}").unwrap();
         }
     }
     assert!(failures.is_empty(), "{failures}");
+}
+
+#[test]
+fn every_alert_fires_and_stays_silent() {
+    check_every_alert(|alert, rules, AlertCase { fires, silent, .. }| {
+        let seconds = seconds_of(alert.duration.get_ref()) + 600;
+        mismatch(rules, fires, seconds, &[alert.name.to_string()])
+            .or_else(|| mismatch(rules, silent, seconds, &[]))
+    });
+}
+
+fn is_notice(alert: &Alert) -> bool {
+    serde_json::json!(alert.severity) == "notice"
+}
+
+/// Returns a query that is 1 if one series of the alert has fired for all of the last `seconds`.
+fn fired_throughout(name: &str, seconds: u64) -> String {
+    let firing = format!(r#"ALERTS{{alertname="{name}", alertstate="firing"}}"#);
+    format!(
+        "min_over_time((count({firing}) or vector(0))[{seconds}s:10s]) * count(count_over_time({firing}[{seconds}s]))"
+    )
+}
+
+/// The exporters of a firing alert stop for 20 minutes, and then return with healthy values. If this test fails for
+/// a new alert, add `keep_firing` to it.
+#[test]
+fn an_alert_ends_only_when_its_recovery_is_measured() {
+    check_every_alert(|alert, rules, case| {
+        if is_notice(alert) {
+            return None;
+        }
+        let (name, lost_at) = (alert.name.get_ref(), seconds_of(alert.duration.get_ref()) + 600);
+        let (back_at, end) =
+            (lost_at + 1200, lost_at + if name == "PostgresFailoverLoop" { 3600 } else { 2220 });
+        let input = series::with_outage(
+            &case.fires,
+            lost_at..back_at,
+            case.ends.as_ref().unwrap_or(&case.silent),
+            end,
+        );
+        let has_ended = format!(r#"absent(sum(ALERTS{{alertname="{name}"}}))"#);
+        report_unless(rules, &input, &[(fired_throughout(name, 1200), back_at), (has_ended, end)])
+    });
+}
+
+/// A condition that names another fault ends when that fault starts.
+#[test]
+fn no_condition_suppresses_itself() {
+    for (_, alert) in built_in_alerts().iter().filter(|(_, alert)| !is_notice(alert)) {
+        let (name, expr) = (&alert.name, alert.expr.get_ref());
+        let reads_alerts =
+            ["ALERTS", "hacluster:fault", "hacluster:active_alert"].iter().any(|word| expr.contains(word));
+        assert!(!reads_alerts, "{name} reads other alerts; list it in `suppresses` of its cause");
+        let has_guard = expr.contains("unless") || expr.contains("and on");
+        assert!(
+            !has_guard || alert.keep_firing.is_some(),
+            "{name} ends if its guard changes; set `keep_firing`"
+        );
+    }
+}
+
+#[test]
+fn every_message_has_its_node_and_its_value() {
+    let mut all = String::new();
+    check_every_alert(|alert, rules, case| {
+        let at = seconds_of(alert.duration.get_ref()) + if is_notice(alert) { 240 } else { 600 };
+        let input = series::with_outage(&case.fires, at + 60..at + 60, &[], at);
+        let Some([summary, command]) = messages(rules, &input, alert.name.get_ref(), at).pop() else {
+            return Some("does not fire".to_owned());
+        };
+        writeln!(all, "{}: {summary}\n  {command}", alert.name).unwrap();
+        let has_node = ["n1", "n2", "node1", "monitor1"].iter().any(|node| summary.contains(node));
+        let has_value = alert.threshold.is_none() || alert.summary.contains("$value");
+        let is_complete = !["<error", "<no value>", "unknown node"]
+            .iter()
+            .any(|gap| format!("{summary}{command}").contains(gap));
+        // IngressVipDown reports that no node has the VIP.
+        (!((has_node || summary.starts_with("No node")) && has_value && is_complete)).then_some(summary)
+    });
+    insta::assert_snapshot!(all);
 }
 
 #[test]
@@ -166,16 +200,42 @@ fn a_healthy_standby_region_fires_no_alert_about_its_primary() {
 #[test]
 fn a_fault_fires_only_the_alert_for_its_cause() {
     let rules = rules_with("'monitoring.disable' = ['TunnelDown', 'RedisNoPrimary']");
-    for Scenario { name, series, mut fires } in cases().scenario {
+    let mut failures = String::new();
+    for Scenario { name, series, mut fires, lasts, reports } in cases().scenario {
+        let input = series::parse_all(&series, 720);
+        let summaries = || {
+            fires.iter().flat_map(|alert| messages(&rules, &input, alert, 300)).map(|[summary, _]| summary)
+        };
+        if let Some(expected) = reports
+            && let found = summaries().collect::<Vec<_>>()
+            && found != expected
+        {
+            writeln!(failures, "{name}: reports {found:?}").unwrap();
+        }
         fires.push("Heartbeat".to_owned());
-        assert_eq!(mismatch(&rules, &series, 720, &fires), None, "{name}");
+        let is_lasting = |alert: &String| {
+            let firing = format!(r#"ALERTS{{alertname="{alert}", alertstate="firing"}}"#);
+            let changes = format!("changes((count({firing}) or vector(0))[720s:10s])");
+            (format!("{changes} * count(count_over_time({firing}[720s]))"), 720)
+        };
+        let checks: Vec<_> = lasts.iter().map(is_lasting).collect();
+        let interruption = || (!checks.is_empty()).then(|| report_unless(&rules, &input, &checks))?;
+        if let Some(report) = mismatch(&rules, &series, 720, &fires).or_else(interruption) {
+            writeln!(failures, "{name}: {report}").unwrap();
+        }
     }
+    assert!(failures.is_empty(), "{failures}");
 }
 
 #[test]
 fn a_threshold_from_the_inventory_replaces_the_default() {
     let rules = only(&rules_with("'monitoring.thresholds' = { DiskAlmostFull = 90 }"), &["DiskAlmostFull"]);
-    assert!(rules.contains("is more than 90 % full"), "{rules}");
+    let full = cases().alert["DiskAlmostFull"]
+        .fires
+        .iter()
+        .map(|series| series.replace("} 14", "} 8"))
+        .collect::<Vec<_>>();
+    assert_eq!(mismatch(&rules, &full, 600, &["DiskAlmostFull".to_owned()]), None);
     assert_eq!(mismatch(&rules, &cases().alert["DiskAlmostFull"].fires, 600, &[]), None);
 }
 
@@ -185,16 +245,31 @@ This page is generated from the playbooks. It lists the built-in alerts of [`[mo
 A cluster has only the alerts of its components, and each Prometheus serves them as `/user/runbook.html`.
 ";
 
-/// Replaces the placeholders of a notification, such as `{{ $labels.node }}`, with words in capitals.
+/// Replaces the placeholders of a notification, such as `{{ $labels.node }}`, with words in capitals. Of an `if`,
+/// only the `else` branch remains.
 fn without_placeholders(text: &str, alert: &Alert) -> String {
     let text = text.replace("$threshold", &alert.threshold.unwrap_or_default().to_string());
-    let text = text.split(" {{ with ").next().unwrap();
-    let mut parts = text.split("{{");
-    let start = parts.next().unwrap().to_owned();
-    parts.fold(start, |done, part| {
-        let (placeholder, rest) = part.split_once("}}").unwrap();
-        format!("{done}{}{rest}", placeholder.trim().rsplit('.').next().unwrap().to_uppercase())
-    })
+    let mut parts = text.split("{{ ");
+    let (mut done, mut is_skipped) = (parts.next().unwrap().to_owned(), false);
+    for (action, rest) in parts.map(|part| part.split_once(" }}").unwrap()) {
+        let word = match action.split(' ').collect::<Vec<_>>()[..] {
+            [keyword @ ("if" | "else" | "end"), ..] => {
+                is_skipped = keyword == "if";
+                ""
+            }
+            ["template", "\"nodes\"", ..] | ["$externalLabels.replica"] | ["or", "$labels.node", _] => "NODE",
+            ["template", "\"failover\"", ..] => {
+                "PostgreSQL has failed over. The message names both primaries, and whether commits may be lost."
+            }
+            ["template", ..] => "",
+            [.., "$value"] => "N",
+            _ => &action.rsplit('.').next().unwrap().to_uppercase(),
+        };
+        if !is_skipped {
+            done.extend([word, rest]);
+        }
+    }
+    done
 }
 
 #[test]

@@ -8,15 +8,22 @@ import json
 import os
 from pathlib import Path
 
-from metrics import emit, output_of
+from metrics import CheckTimeoutError, check, emit, output_of
 
 # The status codes of `pgbackrest info` for a readable stanza, with and without a backup.
 READABLE = (0, 2)
+# pgBackRest repeats a refused connection for three times this long before it reports the error.
+IO_SECONDS = 5
 
 
 def emit_stanza(stanza: str) -> None:
-    command = ["runuser", "-u", "postgres", "--", "pgbackrest", f"--stanza={stanza}", "--output=json", "info"]
-    (info,) = json.loads(output_of(*command) or "[]") or [None]
+    options = (f"--stanza={stanza}", f"--io-timeout={IO_SECONDS}", "--output=json")
+    command = ("runuser", "-u", "postgres", "--", "pgbackrest", *options, "info")
+    output = output_of(*command, timeout=25)
+    # A repository that accepts the connection but does not respond may only be slow.
+    if "ms waiting for read" in output:
+        raise CheckTimeoutError(command, IO_SECONDS)
+    (info,) = json.loads(output or "[]") or [None]
     is_readable = info is not None and info["status"]["code"] in READABLE
     emit("hacluster_backup_repository_up", is_readable, stanza=stanza)
     if info is None or not is_readable:
@@ -34,4 +41,5 @@ def emit_stanza(stanza: str) -> None:
 if __name__ == "__main__":
     for name, data in json.loads(os.environ["STANZAS"]).items():
         if Path(data, "PG_VERSION").exists() and not Path(data, "standby.signal").exists():
-            emit_stanza(name)
+            with check(f"repository of {name}"):
+                emit_stanza(name)

@@ -4,9 +4,11 @@
 import json
 from pathlib import Path
 
-from metrics import emit, output_of
+from metrics import check, emit, output_of
 
 servers = json.loads(Path("/etc/hacluster/consul.json").read_text())["servers"]
 for datacenter in sorted(set(servers.values())):
-    response = output_of("curl", "-qfs", f"http://127.0.0.1:8500/v1/catalog/services?dc={datacenter}", timeout=5)
-    emit("hacluster_consul_datacenter_up", bool(response), datacenter=datacenter)
+    url = f"http://127.0.0.1:8500/v1/catalog/services?dc={datacenter}"
+    # Consul waits 7 s for a leader before it returns an error.
+    with check(f"datacenter {datacenter}"):
+        emit("hacluster_consul_datacenter_up", bool(output_of("curl", "-qfs", url, timeout=10)), datacenter=datacenter)

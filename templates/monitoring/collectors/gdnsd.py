@@ -3,13 +3,14 @@
 
 import json
 
-from metrics import emit, output_of
+from metrics import check, emit, output_of
 
-response = output_of("gdnsdctl", "-l", "-t", "5", "states")
-emit("hacluster_gdnsd_up", bool(response))
-for service, result in json.loads(response or "{}").items():
-    # A health check is named ADDRESS/NAME_POOL. The other entries describe maps and datacenters.
-    address, _, check = service.partition("/")
-    name, _, pool = check.rpartition("_")
-    if name and "/" not in name:
-        emit("hacluster_geodns_healthy", result["state"] == "UP", name=name, pool=pool, address=address)
+with check("gdnsd"):
+    response = output_of("gdnsdctl", "-l", "states", timeout=5)
+    emit("hacluster_gdnsd_up", bool(response))
+    for service, result in json.loads(response or "{}").items():
+        # A health check is named ADDRESS/NAME_POOL. The other entries describe maps and datacenters.
+        address, _, check = service.partition("/")
+        name, _, pool = check.rpartition("_")
+        if name and "/" not in name:
+            emit("hacluster_geodns_healthy", result["state"] == "UP", name=name, pool=pool, address=address)

@@ -1,18 +1,20 @@
 #!/usr/bin/python3 -B
-"""Managed by hacluster. Prints the state of the units and certificates in this node's ledger."""
+"""Managed by hacluster. Prints the state of the file systems, and of the units and certificates in the ledger."""
 
 import json
+import re
 import ssl
 from pathlib import Path
 
-from metrics import emit, output_of
+from metrics import check, emit, output_of
 
 LEDGER = Path("/var/lib/hacluster/ledger.json")
 K3S_CERTIFICATES = ["server/tls/serving-kube-apiserver.crt", "agent/client-kubelet.crt"]
 
 
 def show(units: list[str]) -> list[dict[str, str]]:
-    text = output_of("systemctl", "show", "-p", "Id,ActiveState,Result,Triggers", "--", *units) if units else ""
+    properties = "Id,ActiveState,Result,Triggers,InactiveEnterTimestampMonotonic"
+    text = output_of("systemctl", "show", "-p", properties, "--", *units) if units else ""
     return [dict(line.split("=", 1) for line in block.splitlines()) for block in text.split("\n\n") if block]
 
 
@@ -22,6 +24,9 @@ def emit_units(names: list[str]) -> None:
         emit("hacluster_unit_active", unit["ActiveState"] in ("active", "reloading"), unit=unit["Id"])
     for job in show([unit["Triggers"] for unit in units if unit["Id"].endswith(".timer") and unit["Triggers"]]):
         emit("hacluster_job_failed", job["Result"] != "success", unit=job["Id"])
+        # systemd resets the result at boot, and when the job starts again.
+        has_ended = job["ActiveState"] in ("inactive", "failed") and job["InactiveEnterTimestampMonotonic"] != "0"
+        emit("hacluster_job_unfinished", not has_ended, unit=job["Id"])
 
 
 def emit_expiry(path: Path) -> None:
@@ -31,17 +36,45 @@ def emit_expiry(path: Path) -> None:
         emit("hacluster_certificate_expiry_timestamp_seconds", expires_at, path=str(path))
 
 
+def writable_ext4_mounts() -> dict[str, str]:
+    """Returns the first mount point of each ext4 device that is mounted `rw`, by device number."""
+    mounts: dict[str, str] = {}
+    # This process has its own mounts, some of which are read-only.
+    for line in Path("/proc/1/mountinfo").read_text(errors="replace").splitlines():
+        _, _, device, _, escaped, options, *rest = line.split(" ")
+        path = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), escaped)
+        is_writable = rest[-3] == "ext4" and "rw" in options.split(",")
+        if is_writable and not path.startswith("/run/") and Path(f"/proc/1/root{path}").is_dir():
+            mounts.setdefault(device, path)
+    return mounts
+
+
+def refuses_writes(device: str, mountpoint: str) -> bool:
+    """Creates and deletes a file, unless the kernel has counted no error. An idle drive is thus not woken."""
+    errors = Path("/sys/fs/ext4", Path("/sys/dev/block", device).resolve().name, "errors_count")
+    if errors.exists() and errors.read_text().strip() == "0":
+        return False
+    script = 'file=$(LC_ALL=C mktemp -p "$0" .hacluster.XXXXXX 2>&1) && rm "$file" || echo "$file"'
+    error = output_of("sh", "-c", script, f"/proc/1/root{mountpoint}", timeout=5)
+    return error.strip().endswith(("Read-only file system", "Input/output error"))
+
+
 def main() -> None:
+    for device, mountpoint in writable_ext4_mounts().items():
+        with check(f"write to {mountpoint}"):
+            emit("hacluster_filesystem_refuses_writes", refuses_writes(device, mountpoint), mountpoint=mountpoint)
     if not LEDGER.exists():
         return
     resources = json.JSONDecoder().raw_decode(LEDGER.read_text())[0]["resources"]
     entries = [(*name.partition("/")[2].partition(":")[::2], fields) for name, fields in resources.items()]
-    emit_units([name for kind, name, fields in entries if kind == "unit" and fields.get("state") == "active"])
+    with check("units"):
+        emit_units([name for kind, name, fields in entries if kind == "unit" and fields.get("state") == "active"])
     certificates = {
         Path(name) for kind, name, _ in entries if kind in ("certificate", "file") and name.endswith(".crt")
     }
-    for path in sorted(certificates) + [Path("/var/lib/rancher/k3s", name) for name in K3S_CERTIFICATES]:
-        emit_expiry(path)
+    with check("certificates"):
+        for path in sorted(certificates) + [Path("/var/lib/rancher/k3s", name) for name in K3S_CERTIFICATES]:
+            emit_expiry(path)
 
 
 if __name__ == "__main__":

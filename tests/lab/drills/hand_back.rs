@@ -36,7 +36,11 @@ fn check_hand_back(stage: &mut Stage) -> Result<String> {
     let inserter = Inserter::start(stage)?;
     let started_at = unix_time();
     inserter.wait_acks(started_at, 10, seconds(30))?;
+    // The node exporter creates this directory in a monitored cluster.
+    stage.lab.sh("nas", "mkdir -p /run/hacluster-metrics")?;
     stage.lab.sh("nas", RUN_TIMER_FIVE_TIMES)?;
+    let marker = stage.lab.sh("nas", "runuser -u nobody -- cat /run/hacluster-metrics/hand-back.prom")?;
+    ensure!(marker.contains(r#"{command="hand-back"}"#), "the switchover is not marked as planned: {marker}");
     let leader = cluster.wait_healthy(&HOSTS, seconds(60))?;
     inserter.wait_acks(unix_time(), 10, seconds(30))?;
     let log = inserter.finish()?;

@@ -21,6 +21,18 @@ const FAULTS: Drill = Drill {
 pub const DRILLS: &[Drill] = &[
     FAULTS,
     Drill {
+        name: "monitoring-overlap",
+        expected: "three overlapping faults are each reported once, and resolved only when they have ended",
+        run: |stage| run(stage, "overlapping_faults"),
+        ..FAULTS
+    },
+    Drill {
+        name: "monitoring-runbooks",
+        expected: "the first command of each alert shows its fault; a check that times out is unknown",
+        run: |stage| run(stage, "frozen_services large_group runbooks"),
+        ..FAULTS
+    },
+    Drill {
         name: "monitoring-healthy",
         expected: "a rolling apply and 30 idle minutes send nothing; every receiver accepts a test",
         run: |stage| run(stage, "access_control metrics_exist receivers idle panels rolling_apply memory"),
@@ -29,7 +41,7 @@ pub const DRILLS: &[Drill] = &[
 ];
 
 const PACKAGES: &str = "prometheus promtool prometheus-alertmanager prometheus-exporter-exporter \
-    prometheus-blackbox-exporter prometheus-redis-exporter prometheus-pgbouncer-exporter whois";
+    prometheus-blackbox-exporter prometheus-redis-exporter prometheus-pgbouncer-exporter whois ntfy";
 
 /// Adds the packages of `[monitoring]` to the repository of the running hosts.
 pub(super) fn add_packages(stage: &Stage) -> Result {

@@ -24,9 +24,10 @@ def record(name, **fields):
 
 
 class Mailbox:
-    async def handle_DATA(self, _server, _session, envelope):
+    async def handle_DATA(self, _server, session, envelope):
         message = email.message_from_bytes(envelope.content, policy=email.policy.default)
-        record("mail", subject=message["Subject"], text=message.get_body(("plain",)).get_content())
+        text = message.get_body(("plain",)).get_content()
+        record("mail", subject=message["Subject"], text=text, hello=session.host_name)
         return "250 OK"
 
 

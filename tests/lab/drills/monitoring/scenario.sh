@@ -3,6 +3,8 @@
 here=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=../scenario_helpers.sh
 . "$here/../scenario_helpers.sh"
+# shellcheck source=runbooks.sh
+. "$here/runbooks.sh"
 
 results=()
 report() { results+=("$*") && echo "$(date +%T) $*" >&2; }
@@ -97,7 +99,7 @@ metrics_exist() {
     local missing
     on_prometheus /api/v1/label/__name__/values | jq -r '.data[]' >scraped.txt
     missing=$(on_prometheus /api/v1/rules | jq -r '.data.groups[].rules[].query' |
-        sed -E 's/"[^"]*"//g; s/hacluster:[a-z_]+//g; s/\{[^}]*\}//g; s/(by|on|ignoring|without|group_left|group_right) \([^)]*\)//g; s/[a-z_]+\(//g' |
+        sed -E 's/"[^"]*"//g; s/hacluster:[a-z_]+|count_values//g; s/\{[^}]*\}//g; s/(by|on|ignoring|without|group_left|group_right) \([^)]*\)//g; s/[a-z_]+\(//g' |
         grep -oE '\b[a-z]+_[A-Za-z0-9_]+' | sort -u | grep -vxFf scraped.txt | grep -vxFf "$here/unverified-metrics.txt" || :)
     [[ -z $missing ]] || { echo "not scraped: $missing" >&2 && return 1; }
     on_prometheus /api/v1/rules | jq -e '[.data.groups[].rules[].health] | unique == ["ok"]' >/dev/null
@@ -183,6 +185,94 @@ redis_primary_killed() {
     expect_alert "RedisDown on $node" 200 \
         "lab enter $node sh -c 'systemctl kill -s KILL redis-server; systemctl stop redis-server'" \
         "lab enter $node systemctl start redis-server"
+}
+
+# expect_only TITLE...: waits for these messages, in any order, and fails if another has arrived.
+expect_only() {
+    local log
+    within 300 has_received $#
+    for log in mail.log webhook.log; do
+        jq -sc 'sort_by((.subject // "" | sub("^.*?: "; "")), .body.commonLabels.alertname)[]' $log >sorted.log
+        cat sorted.log >$log
+    done
+    expect_messages "$@"
+}
+
+# The node with the full disk is the primary and dies, so the metrics of both earlier faults vanish or move.
+overlapping_faults() {
+    make_primary node1
+    within 400 is_quiet
+    expect_messages
+    lab enter nas systemctl stop pgbackrest
+    lab enter node1 sh -s <"$here/fill-disk.sh"
+    hacluster psql -- -qc 'CREATE TABLE IF NOT EXISTS marker ()' -c 'SELECT pg_switch_wal()' >/dev/null
+    expect_only 'FIRING: BackupRepositoryDown on nas' 'FIRING: DiskAlmostFull on node1'
+    grep -qE '/mnt/data on node1 is 90 % full, with 10MiB free' earlier-mail.log
+    grep -q 'The primary on node1 cannot read' earlier-mail.log
+
+    lab kill node1
+    expect_only 'FIRING: NodeDown on node1'
+    tail -n 1 earlier-mail.log | grep -qE 'failed over from node1 to node[23]. Commits may be lost'
+    prints 4 'node1 is unreachable' hacluster status
+    within 120 has 'hacluster_backup_repository_up{node!="node1"} == 0'
+    sleep 100
+    expect_messages
+    alertmanager_alerts | jq -e 'any(.labels.alertname == "DiskAlmostFull" and .status.inhibitedBy != [])' >/dev/null
+
+    lab boot node1
+    expect_only 'RESOLVED: NodeDown on node1'
+    within 200 has_no 'hacluster:active_alert{alertname="NodeDown"}'
+    sleep 45
+    expect_messages
+
+    lab enter node1 sh -c 'systemctl -q disable fill-disk && rm /mnt/data/big'
+    lab enter nas systemctl start pgbackrest
+    expect_only 'RESOLVED: BackupRepositoryDown on nas' 'RESOLVED: DiskAlmostFull on node1'
+    within 400 is_quiet
+    expect_messages
+    jq -es 'all(.hello == "example.org")' earlier-mail.log >/dev/null
+    report "3 faults: 3 notifications, and 3 resolutions after the repairs"
+}
+
+alertmanager_alerts() {
+    lab enter node2 curl -q -K /etc/hacluster-monitoring/client.curl "$@" https://127.0.0.1:9093/api/v2/alerts
+}
+
+ntfy_messages() { curl -qfsS 'http://192.168.15.50:2586/alerts/json?poll=1'; }
+has_ntfy_message() { [[ -n $(ntfy_messages) ]]; }
+
+# Sends a group of 40 long alerts to the real ntfy.
+large_group() {
+    lab enter nas sh -c 'apt-get -qq install ntfy >/dev/null 2>&1 && systemctl stop ntfy'
+    lab enter nas systemd-run -q --unit=lab-ntfy -p RuntimeMaxSec=900 ntfy serve --listen-http :2586
+    printf 'http://192.168.15.50:2586/alerts' | hacluster secrets set ntfy-url
+    printf '\n[[receiver]]\ntype = "ntfy"\nurl = "secret://ntfy-url"\n' >>cluster.toml
+    apply
+    alertmanager_alerts --json "$(jq -nc '[range(40) | {
+        labels: {alertname: "LargeGroup", cluster: "watched", severity: "critical", name: tostring},
+        annotations: {summary: ("s" * 300), impact: ("i" * 2000), command: "hacluster status"}
+    }]')"
+    within 60 has_ntfy_message
+    ntfy_messages | jq -es 'any(.priority == 4 and (.message | endswith("And 30 more.")))' >/dev/null
+    report "ntfy accepted a group of 40 alerts"
+}
+
+# A frozen service accepts connections and never responds.
+frozen_services() {
+    local signal='systemctl kill --kill-whom=main patroni etcd-patroni@node3 redis-sentinel --signal' status drift
+    make_primary node1
+    lab enter node3 sh -c "$signal=STOP"
+    hacluster --json status >status.json && status=0 || status=$?
+    lab enter node3 sh -c "$signal=CONT"
+    jq -e 'select(.state) | .state != "down" and (.members[] | select(.host == "node3") | .health == "unknown")' status.json >/dev/null
+    [[ $status == 4 ]]
+    within 120 hacluster status
+    lab enter node3 systemctl kill --signal=STOP hacluster-blackbox-exporter
+    hacluster drift-check >drift.txt && drift=0 || drift=$?
+    lab enter node3 systemctl kill --signal=CONT hacluster-blackbox-exporter
+    grep -q 'health check timed out' drift.txt
+    [[ $drift == 4 && $(<drift.txt) != *unhealthy* ]]
+    report "frozen services are unknown in status and drift-check"
 }
 
 drill_command() {
