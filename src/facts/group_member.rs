@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::reading::TIMED_OUT;
+use crate::reading::is_timeout;
 use crate::shared::Shared;
 use crate::shell::quote;
 
@@ -41,6 +41,8 @@ pub struct MemberFact {
     pub has_data: bool,
     /// The result of the health check, or `None` if the member could not be probed.
     pub is_healthy: Option<bool>,
+    /// Whether the health is unknown because a command timed out.
+    pub has_timed_out: bool,
     /// The voting members, or `None` if the service did not respond.
     pub voters: Option<Vec<String>>,
     pub leader: Option<String>,
@@ -81,10 +83,10 @@ impl MemberFact {
             let (_, words) = result(key).filter(|(status, _)| *status == "0")?;
             Some(words.split_whitespace().map(|word| member.node_name(word)).collect())
         };
-        let exit_status =
-            |key: &str| result(key)?.0.parse::<i32>().ok().filter(|status| !TIMED_OUT.contains(status));
+        let [members, healthy] = ["members", "healthy"].map(|key| result(key)?.0.parse::<i32>().ok());
+        let has_timed_out = members.into_iter().chain(healthy).any(is_timeout);
         // A slow member may still hold a vote, so a timeout leaves its health unknown.
-        let is_healthy = exit_status("members").and(exit_status("healthy")).map(|status| status == 0);
+        let is_healthy = members.and(healthy).filter(|_| !has_timed_out).map(|status| status == 0);
         let voters = names("members");
         let has_data =
             result("has_data").map_or(voters.is_some() || is_healthy.is_none(), |(status, _)| status != "1");
@@ -92,6 +94,7 @@ impl MemberFact {
             member: member.clone(),
             has_data,
             is_healthy,
+            has_timed_out,
             voters,
             leader: names("leader").and_then(|names| names.into_iter().next()),
         }
@@ -113,6 +116,7 @@ mod tests {
             ("has_data 1 \nmembers 7 \nhealthy 1 \n", Some(false), false),
             ("has_data 124 \nmembers 0 a \nhealthy 124 \n", None, true),
             ("members 124 \nhealthy 0 \n", None, true),
+            ("members 0 a \nhealthy 28 \n", None, true),
             ("", None, true),
         ] {
             let fact = MemberFact::parse(&Shared::default(), output);

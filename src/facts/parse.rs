@@ -203,6 +203,7 @@ fn parse_items(
         None => unanswered_fact(),
         Some((NOT_FOUND_STATUS, _)) => Fact::Absent,
         Some((0, text)) => read(text).map_or(Fact::Absent, Fact::Present),
+        Some((status, _)) if TIMED_OUT.contains(&status) => Fact::timed_out(key),
         Some((status, _)) => Fact::Unreadable(format!("reading {key} failed with status {status}")),
     };
     split_items(keys, section, nonce).map(|(key, item)| (key.clone(), fact(&key, item))).collect()

@@ -12,7 +12,9 @@ mod exit_status;
 mod fact;
 mod health;
 
-pub(crate) use exit_status::{GETENT_STATUSES, LOOKUP_STATUSES, NOT_FOUND_STATUS, TIMED_OUT};
+pub(crate) use exit_status::{
+    CURL_TIMED_OUT, GETENT_STATUSES, LOOKUP_STATUSES, NOT_FOUND_STATUS, TIMED_OUT, is_timeout,
+};
 pub use fact::Fact;
 pub(crate) use fact::unanswered_fact;
 pub use health::{Health, ObservedHealth, VoteTally};

@@ -1,6 +1,6 @@
 //! The cluster-wide state of the services, combined from the facts of all hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::services::ServiceFacts;
 use crate::component::etcd::facts::EtcdView;
@@ -71,6 +71,29 @@ impl ServicesView {
         if self.patroni.lease_ages.is_empty() {
             self.patroni.lease_ages.clone_from(&facts.lease_ages);
         }
+    }
+
+    /// Makes the health of the members whose check timed out unknown, for a report. A plan counts them as
+    /// unhealthy, so that it can restart a member that hangs.
+    pub(crate) fn forget_timed_out(&mut self) {
+        self.etcd.forget_timed_out();
+        self.k3s.forget_timed_out();
+        self.patroni.probed_hosts.retain(|host| !self.patroni.timed_out_hosts.contains(host));
+    }
+
+    /// Returns the host and the group of each member whose check timed out.
+    pub(crate) fn timed_out_members(&self) -> BTreeSet<(&str, &str)> {
+        let mut members: BTreeSet<_> =
+            self.patroni.timed_out_hosts.iter().map(|host| (host.as_str(), "patroni")).collect();
+        for (group, view) in [("etcd", &self.etcd), ("k3s", &self.k3s)] {
+            let hosts = view.timed_out.iter().filter_map(|name| view.hosts.get(name));
+            members.extend(hosts.map(|host| (host.as_str(), group)));
+        }
+        for (group, facts) in &self.declared {
+            let slow = facts.iter().filter(|(_, fact)| fact.has_timed_out);
+            members.extend(slow.map(|(host, _)| (host.as_str(), *group)));
+        }
+        members
     }
 
     /// Returns the effective configuration of the PostgreSQL server that Patroni manages on `host`.

@@ -21,7 +21,7 @@ pub struct EndpointStatus {
     pub protocol: &'static str,
     /// The key in `[vip]`, if the address is a VIP.
     pub vip: Option<&'static str>,
-    /// Whether any connection succeeded, or `None` if no node returned a result.
+    /// Whether any connection succeeded, or `None` if the result is unknown.
     pub reachable: Option<bool>,
     /// The nodes that had this result.
     pub from: Vec<String>,
@@ -36,6 +36,13 @@ pub struct EndpointStatus {
 impl EndpointStatus {
     pub fn is_blocked(&self) -> bool {
         self.reachable == Some(false)
+    }
+
+    /// Returns whether the connection timed out although no firewall of the node blocks it.
+    pub fn has_unexplained_timeout(&self) -> bool {
+        self.error.as_deref() == Some("connection timed out")
+            && self.blocked_by.is_empty()
+            && !self.loopback_only
     }
 
     fn cause(&self) -> String {

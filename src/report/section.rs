@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::ui::OutputStyle;
-use crate::facts::{Facts, Health, ObservedHealth, View};
+use crate::facts::{Fact, Facts, Health, ObservedHealth, View};
 use crate::inventory::{Host, Inventory, VirtualRouter};
 
 /// The cluster state from which a component builds its section.
@@ -25,6 +25,12 @@ impl<'a> StatusContext<'a> {
     /// Returns the hosts that have `role`.
     pub fn hosts_with_role(&self, role: &'static str) -> impl Iterator<Item = &'a Host> + Clone {
         self.hosts.iter().filter(move |host| host.has(role))
+    }
+
+    /// Returns the hosts on which `query` timed out.
+    pub fn hosts_with_timeout(&self, query: &str) -> Vec<&'a str> {
+        let has_timed_out = |facts: &Facts| facts.query_outputs.get(query).is_some_and(Fact::has_timed_out);
+        self.facts.iter().filter(|(_, facts)| has_timed_out(facts)).map(|(host, _)| host.as_str()).collect()
     }
 
     /// Returns whether any host with `role` is unreachable.

@@ -72,6 +72,7 @@ impl GroupCaseInput {
                 applied_index: 0,
                 has_data: true,
                 is_healthy: healthy,
+                has_timed_out: false,
                 member_id: Some(format!("id-{name}")),
                 leader_id: (healthy && !self.leader.is_empty()).then(|| format!("id-{}", self.leader)),
                 cluster_id: Some(if member_state == "other" { "2" } else { "1" }.to_owned()),
@@ -143,6 +144,7 @@ impl GroupCaseInput {
         let cluster = member.is_some().then(|| json!({ "members": self.cluster_members() }));
         Fact::Present(PatroniFact {
             has_data: member_state != "empty",
+            has_timed_out: false,
             member,
             cluster,
             config: self.config.clone(),

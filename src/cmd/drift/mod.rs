@@ -175,7 +175,9 @@ fn check(
     workspace.check_secrets_current(&observed)?;
     let mut report = assess_drift(&workspace, &plan, &observed, &contents, &selection);
     if selection.is_everything() {
-        report.unhealthy = status::complete_status(&workspace, &observed, endpoints).troubles;
+        let status = status::complete_status(&workspace, &observed, endpoints);
+        report.unreadable.extend(status::timed_out_checks(&observed, &status).map(timed_out_finding));
+        report.unhealthy = status.troubles;
     }
     report.seconds = start.elapsed().as_secs_f64();
     Ok(DriftCheckOutcome::Report(Box::new(report)))
@@ -257,6 +259,11 @@ fn report_without_findings(
 
 fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> DriftFinding {
     DriftFinding { id: assessment.id.to_string(), host: assessment.host.to_string(), what, why, diff: None }
+}
+
+fn timed_out_finding((host, name): (&str, &str)) -> DriftFinding {
+    let (id, why) = (format!("{host}/health:{name}"), "the health check timed out".to_owned());
+    DriftFinding { id, host: host.to_owned(), what: Vec::new(), why, diff: None }
 }
 
 /// Returns a finding for each unmanaged file that overrides a managed unit.

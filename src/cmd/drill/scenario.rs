@@ -217,7 +217,7 @@ mod tests {
                 has_data: true,
                 member: Some(member),
                 cluster: Some(cluster.clone()),
-                config: None,
+                ..PatroniFact::default()
             };
             let mut facts = Facts::default();
             facts.services.patroni = Some(Fact::Present(fact));

@@ -99,8 +99,12 @@ async fn a_leaving_primary_probes_again_if_its_replica_has_not_published_its_lag
             {"name": "n2", "role": "replica", "state": "streaming", "timeline": 2, "lag": lag},
         ]});
         let member = json!({"state": "running", "timeline": 2, "replication_state": "streaming"});
-        let patroni =
-            PatroniFact { has_data: true, member: Some(member), cluster: Some(cluster), config: None };
+        let patroni = PatroniFact {
+            has_data: true,
+            member: Some(member),
+            cluster: Some(cluster),
+            ..PatroniFact::default()
+        };
         let mut facts = Facts::default();
         facts.services.patroni = Some(Fact::Present(patroni));
         let replica = FakeConnection::new("n2");

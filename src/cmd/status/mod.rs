@@ -77,6 +77,14 @@ pub(super) fn complete_status(
     endpoints: Vec<EndpointStatus>,
 ) -> ClusterStatus {
     let mut status = ClusterStatus { endpoints, ..build_status(workspace, observed) };
+    // A stalled service stops accepting connections once its listen queue is full.
+    let slow_hosts: Vec<String> =
+        timed_out_checks(observed, &status).map(|(host, _)| host.to_owned()).collect();
+    for endpoint in status.endpoints.iter_mut().filter(|endpoint| slow_hosts.contains(&endpoint.host)) {
+        if endpoint.has_unexplained_timeout() {
+            endpoint.reachable = None;
+        }
+    }
     let outages = outages::outages(workspace, observed, &status);
     status.outages.extend(outages);
     status.add_endpoint_findings();
@@ -137,7 +145,9 @@ fn restarts_after_updates(workspace: &Workspace, observed: &ObservedState) -> Ve
 
 /// Returns the status according to the facts that each host reports.
 pub(super) fn build_status(workspace: &Workspace, observed: &ObservedState) -> ClusterStatus {
-    let (view, unreachable_hosts) = (&observed.view, &observed.unreachable);
+    let mut view = observed.view.clone();
+    view.services.forget_timed_out();
+    let (view, unreachable_hosts) = (&view, &observed.unreachable);
     let pending_restarts = observed.facts.iter().flat_map(|(host, facts)| {
         facts.pending_restarts.iter().map(|(unit, action)| (host.clone(), unit.clone(), action.clone()))
     });
@@ -176,5 +186,19 @@ pub(super) fn build_status(workspace: &Workspace, observed: &ObservedState) -> C
     status.troubles.extend(found.problems);
     status.troubles.extend(nearly_full_warnings(facts));
     status.unknown.extend(found.unknown);
+    let slow = view.services.timed_out_members().into_iter();
     status
+        .unknown
+        .extend(slow.map(|(host, group)| format!("the health check of {group} on {host} timed out")));
+    status
+}
+
+/// Returns the host and the name of each group member and unit whose health check timed out.
+pub(super) fn timed_out_checks<'a>(
+    observed: &'a ObservedState,
+    status: &'a ClusterStatus,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let units = status.services.iter().filter(|service| service.state == services::CHECK_TIMED_OUT);
+    let units = units.map(|service| (service.host.as_str(), service.unit.as_str()));
+    observed.view.services.timed_out_members().into_iter().chain(units)
 }

@@ -7,11 +7,15 @@ use crate::component::k3s::manifest::Manifest;
 use crate::expand::Resource;
 use crate::facts::{Fact, Facts, Health, Needs};
 use crate::plan::ObservedState;
+use crate::reading::is_timeout;
 use crate::registry::sections;
 use crate::report::faults::ServicePlacement;
 use crate::report::status::{KUBERNETES, ServiceStatus};
 use crate::resource::{Kind, ResourceKind as _, Unit, UnitState};
 use crate::workspace::Workspace;
+
+/// The state of a unit whose health check had no result in time.
+pub(super) const CHECK_TIMED_OUT: &str = "is running, but its health check timed out";
 
 /// Returns each unit that must be running, with its component and node.
 fn units(workspace: &Workspace) -> impl Iterator<Item = (&str, &str, &Unit)> {
@@ -126,6 +130,9 @@ fn state(unit: &Unit, facts: &Facts) -> (Health, String) {
             return (Health::Unhealthy, format!("is {}", fact.active));
         }
         (Some(Fact::Present(_)), None | Some(Some(Fact::Present(0)))) => (Health::Healthy, "runs"),
+        (Some(Fact::Present(_)), Some(Some(Fact::Present(status)))) if is_timeout(*status) => {
+            (Health::Unknown, CHECK_TIMED_OUT)
+        }
         (Some(Fact::Present(_)), Some(Some(Fact::Present(_) | Fact::Absent))) => {
             (Health::Unhealthy, "is running but fails its health check")
         }

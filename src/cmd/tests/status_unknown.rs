@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::status::{member_status, observed, three_node_workspace};
-use crate::cmd::status::build_status;
-use crate::component::etcd::facts::{EtcdEndpoint, EtcdFact};
-use crate::component::patroni::facts::{PatroniEndpoint, PatroniFact};
+use crate::cmd::status::{build_status, complete_status, timed_out_checks};
+use crate::component::etcd::facts::{self as etcd, EtcdEndpoint, EtcdFact};
+use crate::component::patroni::facts::{self as patroni, PatroniEndpoint, PatroniFact};
 use crate::component::peer_probe;
 use crate::component::peers::PeerFact;
 use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
+use crate::report::endpoint::EndpointStatus;
 use crate::report::ui::OutputStyle;
 
 /// Returns an observation in which the leader, n1, is unreachable. The arguments are the results that n2 gets
@@ -175,4 +176,57 @@ fn timed_out_facts_are_unknown() {
     );
     let votes = serde_json::json!({ "alive": 2, "total": 3, "unknown": 1, "formed": true, "margin": 0 });
     assert_eq!(status.json()["votes"], votes);
+}
+
+/// Returns the observation of a cluster in which curl exits with `status` for every request on `hosts`.
+fn with_failed_requests(hosts: &[&str], status: i32) -> ObservedState {
+    let output = format!("data\n\nexit {status}\n");
+    observed(|all, _| {
+        for host in hosts {
+            let services = &mut all.get_mut(*host).unwrap().services;
+            services.patroni = Some(Fact::Present(patroni::parse_fact(&output)));
+            services.etcd.insert((*host).to_owned(), Fact::Present(etcd::parse_fact(&output)));
+        }
+    })
+}
+
+#[test]
+fn members_whose_check_timed_out_are_unknown() {
+    for hosts in [&["n1"][..], &["n1", "n2"], &["n1", "n2", "n3"]] {
+        let found = with_failed_requests(hosts, 28);
+        let status = build_status(&three_node_workspace(), &found);
+        assert_eq!((&status.troubles, status.json()["state"].as_str()), (&Vec::new(), Some("unknown")));
+        let text = status.text(OutputStyle::default());
+        assert!(!["DOWN", "none", "lost"].iter().any(|verdict| text.contains(verdict)), "{text}");
+        assert_eq!(timed_out_checks(&found, &status).count(), 2 * hosts.len());
+    }
+}
+
+#[test]
+fn a_primary_that_refuses_the_connection_is_down() {
+    let status = build_status(&three_node_workspace(), &with_failed_requests(&["n1"], 7));
+    assert_eq!(status.json()["outages"], serde_json::json!(["postgres"]));
+}
+
+#[test]
+fn the_port_of_a_stalled_primary_is_unknown() {
+    let endpoint = EndpointStatus {
+        name: "postgres",
+        component: "patroni",
+        host: "n1".to_owned(),
+        address: [10, 0, 0, 1].into(),
+        port: 5432,
+        protocol: "tcp",
+        vip: None,
+        reachable: Some(false),
+        from: vec!["n2".to_owned()],
+        error: Some("connection timed out".to_owned()),
+        loopback_only: false,
+        blocked_by: Vec::new(),
+    };
+    for (stalled, state) in [(&["n1"][..], "unknown"), (&[], "down")] {
+        let found = with_failed_requests(stalled, 28);
+        let status = complete_status(&three_node_workspace(), &found, vec![endpoint.clone()]);
+        assert_eq!(status.json()["state"], state);
+    }
 }

@@ -8,7 +8,7 @@ pub use view::EtcdView;
 
 pub(crate) use response::parse_fact;
 
-use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS};
+use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS, WRITE_STATUS};
 use crate::shell::quote;
 
 /// The URLs, data directory and credentials needed to probe an etcd member.
@@ -33,6 +33,8 @@ pub struct EtcdFact {
     pub is_rebuilt: bool,
     /// Whether `/health` on the metrics port returns true.
     pub is_healthy: bool,
+    /// Whether the health check timed out, and no other response shows a fault.
+    pub has_timed_out: bool,
     pub member_id: Option<String>,
     pub leader_id: Option<String>,
     pub cluster_id: Option<String>,
@@ -65,7 +67,7 @@ pub(crate) fn probe_script(endpoint: &EtcdEndpoint) -> String {
         format!("{tls} -d {} {}", quote(body), quote(&format!("{client_url}{path}")))
     };
     format!(
-        "{{\nif [ -d {data}/member/wal ]; then echo data; fi\nif [ -e {data}/member/rebuilt ]; then echo rebuilt; fi\ncurl -qs -m {REST_SECONDS} -w '\\n' {} --next {} --next {} --next {}\n}}",
+        "{{\nif [ -d {data}/member/wal ]; then echo data; fi\nif [ -e {data}/member/rebuilt ]; then echo rebuilt; fi\ncurl -qs -m {REST_SECONDS} {WRITE_STATUS} {} --next {} --next {} --next {}\n}}",
         quote(&format!("{metrics_url}/health")),
         request("/v3/maintenance/status", "{}"),
         request("/v3/cluster/member/list", "{}"),

@@ -8,7 +8,7 @@ use crate::component::etcd::facts::{EtcdRow, EtcdView};
 use crate::component::etcd::group::{EtcdGroup, PATRONI_ETCD};
 use crate::facts::{Health, VoteTally};
 use crate::inventory::Host;
-use crate::quorum::majority;
+use crate::quorum::{majority, margin};
 use crate::report::section::{HealthFindings, LineSeverity, StatusContext, StatusSection};
 
 /// The vote count of an etcd cluster, as `status` reports it.
@@ -33,7 +33,9 @@ impl EtcdVotes {
     /// Counts the cluster's votes. If no member list is available, `planned` is used as the total.
     pub(crate) fn new(planned: usize, etcd: &EtcdView) -> Self {
         if etcd.members.is_empty() {
-            return Self { total: planned, formed: etcd.is_formed, margin: -1, ..Self::default() };
+            let unknown = etcd.timed_out.len();
+            let margin = if unknown == 0 { -1 } else { margin(0, planned) };
+            return Self { total: planned, formed: etcd.is_formed, margin, unknown, ..Self::default() };
         }
         let tally = etcd.tally(&etcd.members);
         let VoteTally { total, healthy, unknown } = tally;
@@ -77,10 +79,11 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let planned = || cluster.hosts_with_role("etcd").flat_map(|host| &host.etcd_members);
     let votes = cluster.hosts_with_role("etcd").next().map(|_| EtcdVotes::new(planned().count(), etcd));
     if let Some(votes) = &votes {
-        let leader = etcd
-            .leader
-            .clone()
-            .map_or(("none".to_owned(), LineSeverity::Critical), |name| (name, LineSeverity::Normal));
+        let leader = match &etcd.leader {
+            Some(name) => (name.clone(), LineSeverity::Normal),
+            None if etcd.is_leader_unknown() => ("unknown".to_owned(), LineSeverity::Warning),
+            None => ("none".to_owned(), LineSeverity::Critical),
+        };
         let tone = if votes.margin <= 0 { LineSeverity::Warning } else { LineSeverity::Normal };
         let is_pair = is_pair(cluster.inventory);
         let summary = if is_pair && votes.total == 2 && votes.margin == 0 {
@@ -102,7 +105,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
 fn recovery_advice(etcd: &EtcdView, votes: &EtcdVotes, is_pair: bool) -> Option<&'static str> {
     let has_healthy_peer = etcd.peer_reports.values().any(|(_, is_healthy)| *is_healthy);
     let is_lost = votes.formed && etcd.leader.is_none() && etcd.healthy.is_empty() && !has_healthy_peer;
-    is_lost.then_some(if is_pair {
+    (is_lost && !etcd.is_leader_unknown()).then_some(if is_pair {
         "failover between two servers is manual: start the other server, or power it off and run `hacluster failover`"
     } else {
         "etcd has no quorum: start the members that are down, or run `hacluster failover` if they are lost permanently"
@@ -164,7 +167,9 @@ pub(crate) fn cluster_condition(
         return condition;
     }
     condition.problems.extend(etcd.alarm_message(title));
-    if etcd.leader.is_none() {
+    if etcd.is_leader_unknown() {
+        condition.unknown.push(format!("the leader of {title} is unknown"));
+    } else if etcd.leader.is_none() {
         condition.problems.push(format!("{title} has no leader"));
     }
     let is_planned =

@@ -3,7 +3,7 @@
 pub(crate) mod kubernetes;
 
 use crate::component::etcd::facts::{self as etcd, EtcdEndpoint, EtcdFact};
-use crate::component::rest::REST_SECONDS;
+use crate::component::rest::{REST_SECONDS, WRITE_STATUS, timeouts};
 use crate::shell::quote;
 
 /// The display name of the etcd cluster embedded in K3s.
@@ -44,7 +44,7 @@ pub(crate) fn probe_script(endpoint: &K3sEndpoint) -> String {
     let table_options = format!(" --fail-early -A hacluster -H {}", quote(kubernetes::AS_TABLE));
     let urls: Vec<String> = std::iter::once(&"/readyz").chain(extra_paths).map(|path| url(path)).collect();
     format!(
-        "{{\n{}\ncurl -qs -m {REST_SECONDS}{} --cacert {} --cert {} --key {} -w '\\n' {}\n}}",
+        "{{\n{}\ncurl -qs -m {REST_SECONDS}{} --cacert {} --cert {} --key {} {WRITE_STATUS} {}\n}}",
         etcd::probe_script(&endpoint.etcd()),
         if extra_paths.is_empty() { "" } else { &table_options },
         tls("server-ca.crt"),
@@ -58,6 +58,8 @@ pub(crate) fn probe_script(endpoint: &K3sEndpoint) -> String {
 /// name, and this suffix is removed.
 pub(crate) fn parse_fact(body: &str) -> EtcdFact {
     let mut fact = etcd::parse_fact(body);
+    // The first status is that of etcd's health check, and the second that of the API's.
+    fact.has_timed_out |= fact.is_healthy && timeouts(body).nth(1) == Some(true);
     fact.is_healthy &= body.lines().any(|line| line == "ok");
     for row in &mut fact.members {
         if let Some((node, _)) = row.name.rsplit_once('-') {

@@ -8,7 +8,7 @@ pub(crate) use view::{is_leader, is_primary};
 
 use serde_json::Value;
 
-use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS, json_responses};
+use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS, WRITE_STATUS, json_responses, timeouts};
 use crate::shell::quote;
 
 /// The settings needed to probe a Patroni member.
@@ -26,6 +26,8 @@ pub struct PatroniEndpoint {
 pub struct PatroniFact {
     /// Whether the data directory contains a database cluster.
     pub has_data: bool,
+    /// Whether the request for the member's status timed out.
+    pub has_timed_out: bool,
     pub member: Option<Value>,
     pub cluster: Option<Value>,
     pub config: Option<Value>,
@@ -46,7 +48,11 @@ impl PatroniFact {
 pub(crate) fn probe_script(endpoint: &PatroniEndpoint, no_wait: bool) -> String {
     let PatroniEndpoint { url, ca, data } = endpoint;
     let request = |path: &str| {
-        format!("-s -m {REST_SECONDS} --cacert {} -w '\\n' {}", quote(ca), quote(&format!("{url}{path}")))
+        format!(
+            "-s -m {REST_SECONDS} --cacert {} {WRITE_STATUS} {}",
+            quote(ca),
+            quote(&format!("{url}{path}"))
+        )
     };
     format!(
         "{{\nif [ -e {}/PG_VERSION ]; then echo data; fi\ncurl -q {} --next {} --next {}\n}}",
@@ -67,6 +73,7 @@ pub(crate) fn remote_probe_script(endpoint: &PatroniEndpoint) -> String {
 /// Parses the responses of `/patroni`, `/cluster` and `/config`, in any order.
 pub(crate) fn parse_fact(body: &str) -> PatroniFact {
     let mut fact = PatroniFact { has_data: body.lines().any(|l| l == "data"), ..PatroniFact::default() };
+    fact.has_timed_out = timeouts(body).next() == Some(true);
     for json in json_responses(body) {
         if json.get("members").is_some_and(Value::is_array) {
             fact.cluster = Some(json);

@@ -34,8 +34,16 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     };
     let primaries: Vec<_> = [(first, second), (second, first)].into_iter().filter(is_primary).collect();
     section.values = [("redis_primary", json!(null)), ("redis_standby", json!(null))].into();
+    let slow = cluster.hosts_with_timeout(&report_query());
+    section
+        .findings
+        .unknown
+        .extend(slow.iter().map(|host| format!("the query of Redis on {host} timed out")));
     match primaries[..] {
         [(primary, standby)] => add_pair(&mut section, primary, standby),
+        [] if !slow.is_empty() => {
+            section.lines.push(("Redis primary", "unknown".to_owned(), LineSeverity::Warning))
+        }
         [] => add_missing_primary(&mut section, [first, second]),
         _ => {
             section.lines.push(("Redis primary", pair.join(", "), LineSeverity::Critical));

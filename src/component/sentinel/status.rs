@@ -46,10 +46,17 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         let host = cluster.hosts.iter().find(|host| host.address.to_string() == address);
         Some((host.map_or(address, |host| host.name.as_str()), replica))
     });
+    let slow = cluster.hosts_with_timeout(&query);
+    section
+        .findings
+        .unknown
+        .extend(slow.iter().map(|host| format!("the query of Redis on {host} timed out")));
     let (primary, text, severity) = match (&primaries[..], reported) {
         ([host], _) => (Some(*host), (*host).to_owned(), LineSeverity::Normal),
         ([], Some((host, by))) => (Some(host), format!("{host} (reported by {by})"), LineSeverity::Normal),
-        ([], None) if responses.count() == 0 => (None, "unknown".to_owned(), LineSeverity::Warning),
+        ([], None) if responses.count() == 0 || !slow.is_empty() => {
+            (None, "unknown".to_owned(), LineSeverity::Warning)
+        }
         ([], None) => {
             section.findings.problems.push("Redis has no primary".to_owned());
             section.outages.push("redis");

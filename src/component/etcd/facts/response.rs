@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{EtcdFact, EtcdRow};
-use crate::component::rest::json_responses;
+use crate::component::rest::{json_responses, timeouts};
 
 /// The errors that show that authentication is enabled. etcd returns them for a request without a
 /// token, and for a certificate whose common name it treats as a user.
@@ -37,6 +37,8 @@ pub(crate) fn parse_fact(body: &str) -> EtcdFact {
             fact.is_auth_enabled = Some(false);
         }
     }
+    let is_leaderless = fact.member_id.is_some() && fact.leader_id.is_none();
+    fact.has_timed_out = timeouts(body).next() == Some(true) && !is_leaderless && fact.alarms.is_empty();
     fact
 }
 

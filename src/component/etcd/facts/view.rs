@@ -37,6 +37,8 @@ pub struct EtcdView {
     pub without_data: Vec<String>,
     /// The names of the members whose probe failed.
     pub unreadable: Vec<String>,
+    /// The names of the members whose health check timed out.
+    pub timed_out: Vec<String>,
     /// The results for members that could only be probed from another host. Each value holds the
     /// probing host and whether the member is healthy.
     pub peer_reports: BTreeMap<String, (String, bool)>,
@@ -72,6 +74,9 @@ impl EtcdView {
             self.without_data.push(name.to_owned());
         }
         self.is_formed |= fact.has_data || !fact.members.is_empty();
+        if fact.has_timed_out {
+            self.timed_out.push(name.to_owned());
+        }
         if fact.is_healthy {
             self.healthy.push(name.to_owned());
         } else if fact.member_id.is_some() || !fact.members.is_empty() {
@@ -98,6 +103,17 @@ impl EtcdView {
         }
         self.is_auth_enabled = self.is_auth_enabled.max(fact.is_auth_enabled);
         self.alarms.extend(fact.alarms.iter().cloned());
+    }
+
+    /// Makes the health of the members whose check timed out unknown.
+    pub(crate) fn forget_timed_out(&mut self) {
+        self.failing.retain(|name, _| !self.timed_out.contains(name));
+        self.unreadable.extend(self.timed_out.iter().cloned());
+    }
+
+    /// Returns whether only members whose check timed out could have named the leader.
+    pub fn is_leader_unknown(&self) -> bool {
+        self.leader.is_none() && self.failing.is_empty() && !self.timed_out.is_empty()
     }
 
     /// Describes the active alarms and their remedy, using `title` as the cluster's display name.

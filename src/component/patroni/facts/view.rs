@@ -19,6 +19,8 @@ pub struct PatroniView {
     pub statuses: BTreeMap<String, Value>,
     /// The hosts whose Patroni was probed directly.
     pub probed_hosts: BTreeSet<String>,
+    /// The probed hosts whose Patroni did not respond in time.
+    pub timed_out_hosts: BTreeSet<String>,
     /// The results for members that could only be probed from another host. Each value holds the
     /// probing host, and the member's status if it responded.
     pub peer_reports: BTreeMap<String, (String, Option<Value>)>,
@@ -52,6 +54,9 @@ impl PatroniView {
         }
         if self.config.is_none() {
             self.config.clone_from(&fact.config);
+        }
+        if fact.has_timed_out {
+            self.timed_out_hosts.insert(host.to_owned());
         }
         if let Some(status) = &fact.member {
             self.statuses.insert(host.to_owned(), drop_false_restart_reasons(status.clone()));
