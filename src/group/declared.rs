@@ -71,8 +71,9 @@ impl Group for DeclaredGroup {
         Some(self.0)
     }
 
+    /// A healthy voter proves that the group has formed, even if `has_data` misses the service's files.
     fn is_formed(&self, view: &View) -> bool {
-        self.facts(view).any(|fact| fact.has_data)
+        self.facts(view).any(|fact| fact.has_data) || self.votes(view).healthy > 0
     }
 
     fn formation(&self) -> Formation {
