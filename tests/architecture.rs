@@ -164,6 +164,7 @@ fn read_only_commands_hold_no_writable_connection() {
                     | "cmd/node/handover.rs"
                     | "cmd/node/remove.rs"
                     | "cmd/patch/mod.rs"
+                    | "connection/checkout.rs"
                     | "connection/connect.rs"
                     | "connection/host_agent.rs"
                     | "component/alertmanager/operations.rs"
@@ -178,6 +179,18 @@ fn read_only_commands_hold_no_writable_connection() {
             let mut code = non_test_code(&text).lines().filter(|line| !line.trim_start().starts_with("//"));
             assert!(!code.any(|line| line.contains("Connection")), "{name} names a connection");
         }
+    }
+}
+
+/// `checkout::lock_cluster` also compares the inventory with the cluster's members and its last applied commit.
+#[test]
+fn commands_lock_the_cluster_through_the_checkout_check() {
+    let allowed = ["connection/checkout.rs", "connection/unlocked_hosts.rs"];
+    for (name, text) in sources() {
+        let is_exempt =
+            allowed.contains(&name.as_str()) || name.contains("tests") || name.starts_with("exec/");
+        let locks_directly = non_test_code(&text).contains("LockedHosts::lock(");
+        assert!(is_exempt || !locks_directly, "{name} must call `connection::checkout::lock_cluster`");
     }
 }
 

@@ -9,9 +9,9 @@ use crate::cli::{FailoverArgs, Globals};
 use crate::component::etcd::checks::is_pair;
 use crate::component::patroni::operations::failover::decision::FailoverPlan;
 use crate::component::patroni::operations::failover::nodes::FailoverNodes;
+use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::LockedHosts;
 use crate::report::ui::Ui;
 use crate::workspace::history_entry::HistoryEntry;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -19,7 +19,7 @@ use crate::workspace::{Workspace, tolerant_load};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &FailoverArgs) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::IfReadable)?;
-    workspace.check_hosts(args.to.iter().chain(&args.powered_off))?;
+    workspace.check_hosts(&args.to)?;
     if !workspace.hosts.iter().any(|host| host.has("patroni")) {
         return Err(Failure::new(Reason::Usage, "cannot fail over: the inventory has no PostgreSQL cluster"));
     }
@@ -30,7 +30,14 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &FailoverArgs) -> Result<Exi
 async fn fail_over(ui: &Ui, workspace: &Workspace, args: &FailoverArgs) -> Result<(), Failure> {
     let needs = status::group_needs(workspace);
     let (reached, observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
-    let nodes = FailoverNodes { workspace, hosts: LockedHosts::lock(&reached.ok, "failover").await? };
+    let (hosts, mut unlisted) =
+        checkout::lock_cluster_with(ui, workspace, &reached.ok, "failover", UnlistedPolicy::Refuse).await?;
+    // Without etcd's member list, any node that the ledgers list may be a member.
+    let has_member_list = !observed.view.services.etcd.members.is_empty();
+    unlisted.retain(|node| !node.is_in_inventory && (!node.groups.is_empty() || !has_member_list));
+    let is_listed = |name: &&String| unlisted.iter().all(|node| node.name != **name);
+    workspace.check_hosts(args.powered_off.iter().filter(is_listed))?;
+    let nodes = FailoverNodes { workspace, hosts, unlisted: &unlisted };
     let survey = nodes.survey(observed).await?;
     let plan = survey.plan(args)?;
     nodes.check(&plan).await?;

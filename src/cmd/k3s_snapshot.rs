@@ -9,9 +9,8 @@ use crate::component::k3s::operations::restore::SnapshotRestore;
 use crate::component::k3s::operations::snapshots::{
     LIST_QUERY, SnapshotFile, find_snapshot, parse_snapshots,
 };
-use crate::connection::connect;
+use crate::connection::{checkout, connect};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::LockedHosts;
 use crate::facts::Needs;
 use crate::pipeline::snapshot::reachability_exit;
 use crate::report::Reporter;
@@ -92,7 +91,7 @@ async fn restore(ui: &Ui, workspace: &Workspace, args: &K3sRestoreArgs) -> Resul
         return Err(Failure::new(Reason::Unreachable, message).hint(hint));
     }
     let snapshot = find_snapshot(parse_snapshots(&observed.facts)?, &args.name, args.on.as_deref())?;
-    let hosts = LockedHosts::lock(&reached.ok, "k3s-snapshot restore").await?;
+    let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "k3s-snapshot restore").await?;
     let restore = SnapshotRestore::new(hosts, &servers, &snapshot);
     restore.check().await?;
     show_plan(ui, &snapshot, &restore.kept_path())?;

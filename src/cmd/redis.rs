@@ -8,9 +8,8 @@ use super::{block_on, consent};
 use crate::cli::{Globals, RedisCommand, RedisPromoteArgs};
 use crate::component::redis::config::standby_pair;
 use crate::component::redis::operations::promotion::{Method, Promotion};
-use crate::connection::connect;
+use crate::connection::{checkout, connect};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::LockedHosts;
 use crate::facts::Needs;
 use crate::report::plan::tagged_json;
 use crate::report::ui::Ui;
@@ -53,7 +52,7 @@ async fn promote(
 ) -> Result<Method, Failure> {
     let needs = BTreeMap::from([&args.name, peer].map(|host| (host.to_owned(), Needs::default())));
     let (reached, _) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
-    let hosts = LockedHosts::lock(&reached.ok, "redis promote").await?;
+    let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "redis promote").await?;
     let promotion = Promotion {
         hosts: &hosts,
         target: &args.name,

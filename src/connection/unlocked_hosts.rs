@@ -4,19 +4,34 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::checkout::{self, UnlistedPolicy};
 use crate::error::{Failure, Reason};
 use crate::exec::LockedHosts;
+use crate::report::ui::Ui;
 use crate::transport::Connection;
+use crate::workspace::Workspace;
 
 /// Connections to hosts that stay unlocked between scripts.
 pub(crate) struct UnlockedHosts {
     /// The connections to the hosts that were reachable when the command started.
     pub(crate) links: BTreeMap<String, Arc<Connection>>,
     /// The command name that other runs see while a host is locked.
-    pub(crate) command: &'static str,
+    command: &'static str,
 }
 
 impl UnlockedHosts {
+    /// Compares the checkout with the cluster, and keeps the connections.
+    pub(crate) async fn new(
+        ui: &Ui,
+        workspace: &Workspace,
+        links: BTreeMap<String, Arc<Connection>>,
+        command: &'static str,
+        policy: UnlistedPolicy<'_>,
+    ) -> Result<Self, Failure> {
+        checkout::check(ui, workspace, &links, policy).await?;
+        Ok(Self { links, command })
+    }
+
     /// Fails if another run holds the lock on any host.
     pub(crate) async fn check_unlocked(&self) -> Result<(), Failure> {
         LockedHosts::lock(&self.links, self.command).await.map(drop).map_err(Failure::from)

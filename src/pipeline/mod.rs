@@ -9,6 +9,7 @@ pub(crate) mod blame;
 pub(crate) mod describe;
 pub(crate) mod likely_causes;
 pub(crate) mod ownership;
+pub(crate) mod recorded_pins;
 pub(crate) mod redacted_fields;
 pub(crate) mod saved;
 pub(crate) mod snapshot;

@@ -116,7 +116,9 @@ pub(crate) async fn take_snapshot(
     let mut reading = reading.select(workspace, &options.selection);
     run_preflight_checks(workspace, &mut reading, reached, sink).await;
     if reading.selected_changes().next().is_some() {
-        reading.effects.extend(outdated_checkout::warnings(workspace, &reading.observed));
+        let findings = Box::pin(outdated_checkout::examine(workspace, &reading.observed, &reached.ok)).await;
+        reading.effects.extend(findings.warnings);
+        reading.refusals.extend(findings.refusals);
     }
     Ok(reading)
 }

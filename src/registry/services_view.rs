@@ -26,7 +26,53 @@ pub struct ServicesView {
     pub runtime_configs: BTreeMap<String, BTreeMap<String, RuntimeConfig>>,
 }
 
+/// A member as its group lists it, which is independent of the inventory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedMember {
+    pub group: &'static str,
+    /// The role of a node that runs such a member, or `None` if the member is known not to be declared.
+    pub role: Option<&'static str>,
+    pub name: String,
+    pub address: String,
+    /// The port on which the member accepts connections from other members.
+    pub port: Option<u16>,
+}
+
+/// Splits `HOST:PORT`, in which the port is optional.
+fn split_endpoint(endpoint: &str) -> (String, Option<u16>) {
+    let (host, port) = endpoint.rsplit_once(':').unwrap_or((endpoint, ""));
+    (host.to_owned(), port.parse().ok())
+}
+
 impl ServicesView {
+    /// Returns the members of the built-in groups, and those voters of the declared groups that the inventory
+    /// does not declare.
+    pub fn listed_members(&self) -> Vec<ListedMember> {
+        let mut members = Vec::new();
+        for row in &self.patroni.members {
+            let (name, address) = (self.patroni.host_of(&row.name).to_owned(), row.host.clone());
+            let port = row.port.and_then(|port| port.try_into().ok());
+            members.push(ListedMember { group: "patroni", role: Some("patroni"), name, address, port });
+        }
+        for (group, etcd) in [("etcd", &self.etcd), ("k3s", &self.k3s)] {
+            for row in &etcd.members {
+                let url = row.peer_urls.first().and_then(|url| url.split_once("://"));
+                let (address, port) = split_endpoint(url.map_or(&row.name, |(_, endpoint)| endpoint));
+                let name = if row.name.is_empty() { address.clone() } else { row.name.clone() };
+                members.push(ListedMember { group, role: Some(group), name, address, port });
+            }
+        }
+        for (group, facts) in &self.declared {
+            for fact in facts.values() {
+                for voter in fact.voters.iter().flatten().filter(|voter| !fact.member.hosts.contains(voter)) {
+                    let (address, port) = split_endpoint(voter);
+                    members.push(ListedMember { group, role: None, name: address.clone(), address, port });
+                }
+            }
+        }
+        members
+    }
+
     /// Adds the facts of one host. If the host has become unreachable, its facts are stale and do
     /// not count as its current state.
     pub(crate) fn add(&mut self, host: &str, facts: &ServiceFacts, is_unreachable: bool) {

@@ -29,9 +29,9 @@ pub(crate) mod user_files;
 pub(crate) mod user_playbooks;
 pub(crate) mod version_pins;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::builtin::SourceFiles;
 use crate::cli::{Globals, SelectArgs};
@@ -73,6 +73,8 @@ pub(crate) struct Workspace {
     /// The secrets that were generated for this command only, because it may not store them.
     pub(crate) unsaved_secrets: Vec<String>,
     pub(crate) sudo_password: OnceLock<SudoPassword>,
+    /// The warnings about the checkout that this command has already printed.
+    pub(crate) printed_warnings: Mutex<BTreeSet<String>>,
     external_secrets: ExternalValues,
     templates: Option<PathBuf>,
 }
@@ -180,6 +182,7 @@ impl Workspace {
             can_write_files: true,
             unsaved_secrets: Vec::new(),
             sudo_password: OnceLock::new(),
+            printed_warnings: Mutex::default(),
             templates: None,
             inventory,
         })

@@ -4,6 +4,7 @@
 The role is stored in Patroni's dynamic configuration. A primary region has no `standby_cluster`. A
 fenced region has one that leads nowhere, so it is read-only and Patroni cannot rewind its data.
 `promotion.epoch` grows with each promotion, and the region with the highest epoch may accept writes.
+A standby region stores the highest epoch of the others in `promotion.highest_seen_epoch`.
 """
 
 import base64
@@ -130,6 +131,12 @@ class Region:
         own = self.request("/config")
         return "standby_cluster" not in own and any(epoch(other) > epoch(own) for _, other in others)
 
+    def record_highest_epoch(self) -> None:
+        """Lets a promotion of this region exceed the epoch of a region that has become unreachable."""
+        highest = max((epoch(other) for _, other in self.other_configs()), default=0)
+        if highest > self.request("/config").get("promotion", {}).get("highest_seen_epoch", 0):
+            self.configure(promotion={"highest_seen_epoch": highest})
+
     def is_primary_of_same_data(self, address: str) -> bool:
         key = "database_system_identifier"
         try:
@@ -214,6 +221,7 @@ class Region:
 
     def follow(self) -> None:
         upstream = self.settings["upstream"]
+        self.record_highest_epoch()
         self.configure(standby_cluster={"recovery_min_apply_delay": None, **upstream})
         wait_until(lambda: self.has_upstream(upstream), "Patroni did not load the new upstream", 60)
 
@@ -238,6 +246,8 @@ def guard() -> None:
                 slots_due = time.monotonic() + SLOT_SECONDS
                 region.maintain_slots(is_standby)
                 region.wake_rewound_regions()
+            elif is_standby:
+                region.record_highest_epoch()
             last_error = ""
         except ERRORS as error:
             if str(error) != last_error:

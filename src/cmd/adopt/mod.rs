@@ -14,6 +14,7 @@ use crate::component::patroni::operations::adopt;
 use crate::component::patroni::operations::existing_cluster::ExistingCluster;
 use crate::component::patroni::operations::standalone::server::StandaloneServer;
 use crate::component::postgres::facts::PostgresServer;
+use crate::connection::checkout::UnlistedPolicy;
 use crate::connection::connect;
 use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::error::{Exit, Failure, Reason};
@@ -191,7 +192,8 @@ fn missing_secrets() -> Failure {
 async fn connect_for_adoption(ui: &Ui, workspace: &Workspace) -> Result<UnlockedHosts, Failure> {
     let (reached, _) =
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
-    Ok(UnlockedHosts { links: reached.ok, command: "adopt" })
+    // A member that is not adopted yet may have another name and address than its node.
+    UnlockedHosts::new(ui, workspace, reached.ok, "adopt", UnlistedPolicy::Warn).await
 }
 
 /// Resumes Patroni's automatic failover at the end of the adoption.

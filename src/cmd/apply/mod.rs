@@ -17,7 +17,7 @@ use crate::pipeline::describe::PlanReportBuilder;
 use crate::pipeline::ownership;
 use crate::pipeline::snapshot;
 use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions};
-use crate::pipeline::{likely_causes, saved};
+use crate::pipeline::{likely_causes, recorded_pins, saved};
 use crate::plan::{SavedPlan, Selection};
 use crate::preflight::checks;
 use crate::report::component_progress::ComponentProgress;
@@ -107,10 +107,15 @@ pub(super) async fn plan_and_apply(
     ownership::check_no_conflicts(reading.selected_changes())?;
     checks::check_no_refusals(&reading.refusals)?;
     let partial = reading.selection_exit(workspace, &options.selection);
-    if reading.selected_changes().next().is_none() {
-        return Ok(partial);
+    if reading.selected_changes().next().is_some() {
+        confirm(&data_loss_warning(&ownership::describe_destroyed_data(reading.selected_changes())))?;
+    } else {
+        let packages = Vec::from_iter(recorded_pins::unrecorded_pins(workspace, &reading));
+        if packages.is_empty() || !options.selection.is_everything() {
+            return Ok(partial);
+        }
+        ui.print(&format!("Recording the changed version pins on the nodes: {}\n", packages.join(", ")))?;
     }
-    confirm(&data_loss_warning(&ownership::describe_destroyed_data(reading.selected_changes())))?;
     reporter.start_heartbeat();
     let sink = progress_sink(ui, workspace, &reading, Arc::clone(&reporter));
     let apply = build_apply(workspace, reading, reached.ok, options.selection, args, Arc::clone(&sink));

@@ -13,9 +13,10 @@ use crate::component::pgbackrest::operations::repository::repository_host;
 use crate::component::pgbackrest::{
     Instance, MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };
+use crate::connection::checkout::lock_cluster;
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::{Event, EventSink as _, LockedHosts};
+use crate::exec::{Event, EventSink as _};
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Output};
@@ -64,7 +65,7 @@ pub(crate) async fn run_backup(
 ) -> Result<(), Failure> {
     let reached = connect_to_hosts(ui, workspace, names).await?;
     require_repository_host(workspace, &reached)?;
-    let hosts = LockedHosts::lock(&reached, "backup now").await?;
+    let hosts = lock_cluster(ui, workspace, &reached, "backup now").await?;
     let mut stanzas = Vec::new();
     for host in reached.keys() {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));

@@ -21,8 +21,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &DrCommand) -> Result<Exi
     }
     let lock = match command {
         DrCommand::Status => None,
-        DrCommand::Promote(_) => Some("dr promote"),
-        DrCommand::Demote(_) => Some("dr demote"),
+        DrCommand::Promote(_) => Some((ui, "dr promote")),
+        DrCommand::Demote(_) => Some((ui, "dr demote")),
     };
     block_on(async {
         let (mut own, mut others) = open_all(&workspace, &workspaces, lock).await?;

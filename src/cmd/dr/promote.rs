@@ -7,11 +7,11 @@ use serde_json::json;
 use super::demote::{WAIT_SECONDS, follow, prepare_to_stop_writes};
 use crate::cli::PromoteArgs;
 use crate::cmd::consent;
+use crate::component::dr::config::slot_of_region;
 use crate::component::dr::facts::Role;
-use crate::component::dr::operations::decision::{Promotion, plan_promotion};
+use crate::component::dr::operations::decision::{Promotion, next_epoch, plan_promotion, unlisted_regions};
 use crate::component::dr::operations::region::{Region, states};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::now;
 use crate::report::sanitize::sanitize_line;
 use crate::report::size::format_bytes;
 use crate::report::ui::Ui;
@@ -55,7 +55,11 @@ pub(super) async fn run(
 
 fn decide(target: &Region<'_>, others: &[Region<'_>], args: &PromoteArgs) -> Result<Promotion, Failure> {
     let names: Vec<&str> = others.iter().map(Region::name).collect();
-    if let Some(unknown) = args.fenced.iter().find(|name| !names.contains(&name.as_str())) {
+    let unlisted = unlisted_regions((target.name(), &target.state), &states(others));
+    let is_region = |name: &str| {
+        names.contains(&name) || unlisted.iter().any(|other| slot_of_region(other) == slot_of_region(name))
+    };
+    if let Some(unknown) = args.fenced.iter().find(|name| !is_region(name)) {
         return Err(Failure::new(Reason::Usage, format!("{unknown} is not another region"))
             .hint(format!("choose from {}", names.join(", "))));
     }
@@ -80,17 +84,21 @@ fn data_at_risk(target: &Region<'_>, others: &[Region<'_>]) -> Vec<String> {
         .last_commit
         .as_ref()
         .map(|time| format!("; the last replayed commit is from {}", sanitize_line(time)));
+    let later_commits = |name: &str| {
+        let time = time.as_deref().unwrap_or_default();
+        format!("all commits in {} after WAL position {}{time}", sanitize_line(name), leader.position())
+    };
     let risk = |other: &Region<'_>| {
         let (name, state) = (other.name(), &other.state);
         let is_outdated = target.state.role == Role::Fenced && state.epoch() > target.state.epoch();
         if state.role == Role::Unknown || !state.unread.is_empty() || is_outdated {
-            let time = time.as_deref().unwrap_or_default();
-            return Some(format!("all commits in {name} after WAL position {}{time}", leader.position()));
+            return Some(later_commits(name));
         }
         let bytes = state.bytes_missing_from(leader);
         (bytes > 0).then(|| format!("{} of WAL in {name}", format_bytes(bytes)))
     };
-    others.iter().filter_map(risk).collect()
+    let unlisted = unlisted_regions((target.name(), &target.state), &states(others));
+    others.iter().filter_map(risk).chain(unlisted.into_iter().map(later_commits)).collect()
 }
 
 async fn promote(
@@ -100,9 +108,7 @@ async fn promote(
     plan: Promotion,
 ) -> Result<(), Failure> {
     let (name, started) = (target.name(), Instant::now());
-    // The clock orders this promotion after those of unreachable regions.
-    let epoch =
-        others.iter().map(|other| other.state.epoch()).fold(target.state.epoch().max(now()), u64::max) + 1;
+    let epoch = next_epoch(&target.state, &states(others));
     let timeline = target.state.leader_state().map_or(0, |leader| leader.timeline);
     if let Promotion::Switch(index) = plan {
         hand_over(ui, &others[index], target).await?;

@@ -16,6 +16,7 @@ use crate::cli::{DrillArgs, Fault, FaultSelection, Globals};
 use crate::component::dr::operations::guards;
 use crate::component::patroni::operations::drill;
 use crate::component::postgres::operations::dsn;
+use crate::connection::checkout::UnlistedPolicy;
 use crate::connection::connect;
 use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::error::{Exit, Failure, Reason};
@@ -72,9 +73,9 @@ async fn run_drill(
     let (reached, observed) =
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     let scenario = DrillScenario::new(workspace, &observed, fault)?;
+    let hosts = UnlockedHosts::new(ui, workspace, reached.ok, "drill", UnlistedPolicy::Refuse).await?;
     ui.print(&scenario.describe())?;
     consent::confirm_cluster_name(ui, workspace.name(), confirm)?;
-    let hosts = UnlockedHosts { links: reached.ok, command: "drill" };
     // Do not hold the lock during the drill, because the service that repairs the etcd quorum waits while a
     // host is locked.
     hosts.check_unlocked().await?;

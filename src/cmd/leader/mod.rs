@@ -9,6 +9,7 @@ use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
 use crate::component::patroni::group::{ineligibility_reason, switchover_between};
 use crate::component::patroni::mount_guard;
 use crate::component::patroni::operations::maintenance_timer;
+use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::LockedHosts;
@@ -74,9 +75,12 @@ async fn send_request(
     // Prompting before the hosts are locked is safe: Patroni rejects the request if the roles change in the
     // meantime.
     if let Some(question) = request.question.as_deref().filter(|_| !is_approved) {
+        checkout::check(ui, workspace, &reached.ok, UnlistedPolicy::Warn).await?;
         consent::confirm_if_interactive(ui, question)?;
     }
-    let hosts = LockedHosts::lock(&reached.ok, &request.command).await?;
+    let (hosts, _) =
+        checkout::lock_cluster_with(ui, workspace, &reached.ok, &request.command, UnlistedPolicy::Warn)
+            .await?;
     if let LeaderAction::Reinit(member) = action {
         check_data_directory(&hosts, member).await?;
     }

@@ -18,9 +18,9 @@ use serde_json::json;
 
 use super::{block_on, consent};
 use crate::cli::{Globals, PatchArgs};
+use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::connect::{self, HostConnections};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::LockedHosts;
 use crate::inventory::Host;
 use crate::pipeline::snapshot::{managed_host_names, reachability_exit};
 use crate::plan::{ObservedState, Selection, Selector};
@@ -54,6 +54,8 @@ async fn patch(
     let reached = connect::connect_hosts(workspace, &managed_host_names(workspace), &()).await?;
     let health = ClusterHealth::observe(workspace, &connect::probers_for(&reached)).await?;
     check_access(ui, workspace, &health.observed, args.check)?;
+    let policy = if args.check { UnlistedPolicy::Warn } else { UnlistedPolicy::Refuse };
+    checkout::check(ui, workspace, &reached.ok, policy).await?;
     ui.note("Checking for updates...");
     let mut plans = plan_nodes(workspace, &health, &reached.ok, selection, args.reboot).await?;
     for plan in &plans {
@@ -75,7 +77,7 @@ async fn patch(
             &format!("\nA reboot closes all connections to the node. Patch {names} in this order?"),
         )?;
     }
-    let hosts = LockedHosts::lock(&reached.ok, "patch").await?;
+    let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "patch").await?;
     let entry = HistoryEntry::start(ui, workspace, format!("patch ({names})"));
     entry.finish_with_exit(Rollout::new(ui, workspace, hosts, args).run(&plans).await)
 }
@@ -134,7 +136,9 @@ async fn plan_nodes<'a>(
             && health.observed.facts.contains_key(&host.name)
     };
     let hosts: Vec<&Host> = workspace.hosts.iter().filter(is_selected).collect();
-    let inspections = hosts.iter().map(|host| inspect_node(workspace, &host.name, &connections[&host.name]));
+    let inspections = hosts
+        .iter()
+        .map(|host| inspect_node(workspace, &health.observed, &host.name, &connections[&host.name]));
     let states = try_join_all(inspections).await?;
     // Repeating an interrupted `patch --reboot` must not reboot the finished nodes again.
     let reboots_all = reboots_all && states.iter().all(|state| state.progress.is_none());
@@ -157,12 +161,14 @@ async fn plan_nodes<'a>(
 
 async fn inspect_node(
     workspace: &Workspace,
+    observed: &ObservedState,
     host: &str,
     connection: &Connection,
 ) -> Result<NodeState, Failure> {
     let failed =
         |why: String| Failure::new(Reason::Host, format!("cannot list the updates of {host}: {why}"));
-    let script = inspect_script(workspace, host).standalone(workspace.inventory.network.proxy.as_deref());
+    let script =
+        inspect_script(workspace, observed, host).standalone(workspace.inventory.network.proxy.as_deref());
     let output =
         connection.run(&script, INSPECT_TIMEOUT, None).await.map_err(|error| failed(error.to_string()))?;
     if output.success() {

@@ -1,9 +1,12 @@
 //! The pending updates and the patch progress of one node, and the scripts that read and change them.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use crate::exec::held_units;
-use crate::resource::{Kind, Script};
+use crate::plan::ObservedState;
+use crate::resource::{Kind, Package, Script};
 use crate::shell::words;
 use crate::workspace::Workspace;
 
@@ -98,23 +101,27 @@ pub(super) fn node_script(commands: &str) -> Script {
     Script::new(format!("{}{commands}", include_str!("node.sh")))
 }
 
-pub(super) fn inspect_script(workspace: &Workspace, host: &str) -> Script {
-    node_script(&format!("inspect {}", pinned_packages(workspace, host)))
+pub(super) fn inspect_script(workspace: &Workspace, observed: &ObservedState, host: &str) -> Script {
+    node_script(&format!("inspect {}", pinned_packages(workspace, observed, host)))
 }
 
-pub(super) fn install_script(workspace: &Workspace, host: &str) -> Script {
+pub(super) fn install_script(workspace: &Workspace, observed: &ObservedState, host: &str) -> Script {
     let units = words(held_units(&workspace.resources, host).iter().map(String::as_str));
-    node_script(&format!("hac_hold {units}\ninstall_updates {}", pinned_packages(workspace, host)))
+    node_script(&format!("hac_hold {units}\ninstall_updates {}", pinned_packages(workspace, observed, host)))
 }
 
-/// Returns the packages on `host` that must not be updated, as shell words.
-fn pinned_packages(workspace: &Workspace, host: &str) -> String {
+/// Returns the packages on `host` that must not be updated, as shell words. The host's ledger adds the pins
+/// that were applied from another checkout.
+fn pinned_packages(workspace: &Workspace, observed: &ObservedState, host: &str) -> String {
     let resources = workspace.resources.iter().filter(|resource| resource.host() == Some(host));
     let pinned = resources.filter_map(|resource| match &resource.kind {
         Kind::Package(package) if package.version.is_some() => Some(package.name.as_str()),
         _ => None,
     });
-    words(pinned.chain([TIMESCALEDB_PACKAGES]))
+    let recorded = observed.ledger(host).into_iter().flat_map(|ledger| &ledger.resources);
+    let recorded = recorded.filter(|(_, fields)| fields.contains_key(Package::VERSION));
+    let recorded = recorded.filter_map(|(id, _)| id.split_once('/')?.1.strip_prefix("package:"));
+    words(pinned.chain(recorded).chain([TIMESCALEDB_PACKAGES]).collect::<BTreeSet<_>>())
 }
 
 #[cfg(test)]

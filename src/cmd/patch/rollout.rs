@@ -106,7 +106,7 @@ impl<'a> Rollout<'a> {
     async fn prepare_reboot(&mut self, plan: &NodePlan<'_>) -> Result<String, Failure> {
         let (host, workspace) = (plan.host, self.workspace);
         self.record_progress(host, "save_progress started").await?;
-        self.hand_over(host).await?;
+        let observed = self.hand_over(host).await?.observed;
         if let Some(drain) = NodeDrain::new(&workspace.hosts, host) {
             self.report(host, "drain", "draining the Kubernetes node");
             let (action, script) = (format!("drain {}", host.name), drain.drain_script(self.timeout));
@@ -127,7 +127,8 @@ impl<'a> Rollout<'a> {
         }
         // This step also runs without updates, to complete an installation that was interrupted.
         let action = format!("install the updates on {}", host.name);
-        self.run_step(&host.name, &action, install_script(workspace, &host.name), INSTALL_TIMEOUT).await?;
+        self.run_step(&host.name, &action, install_script(workspace, &observed, &host.name), INSTALL_TIMEOUT)
+            .await?;
         // In the meantime, another node may have failed, or a leader role may have returned.
         let health = self.hand_over(host).await?;
         Ok(health.observed.facts[&host.name].identity.boot_id.clone())

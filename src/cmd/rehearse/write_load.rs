@@ -8,6 +8,7 @@ use crate::cmd::drill::{not_writable_error, surviving_rows, wait_until_stable};
 use crate::cmd::status;
 use crate::component::patroni::operations::drill;
 use crate::component::postgres::operations::dsn;
+use crate::connection::checkout::UnlistedPolicy;
 use crate::connection::connect;
 use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::error::{Failure, Reason};
@@ -59,7 +60,7 @@ async fn prepare_members(ui: &Ui, workspace: &Workspace) -> Result<UnlockedHosts
     reached.ok.retain(|name, _| workspace.hosts.iter().any(|host| &host.name == name && host.has("patroni")));
     let primary = GroupId::PATRONI.leader_host(&observed.view);
     let primary = primary.ok_or_else(|| Failure::new(Reason::Host, "the temporary copy has no primary"))?;
-    let members = UnlockedHosts { links: reached.ok, command: "rehearse" };
+    let members = UnlockedHosts::new(ui, workspace, reached.ok, "rehearse", UnlistedPolicy::Refuse).await?;
     let create_table = drill::sql_command(drill::CREATE_TABLE_SQL, workspace.inventory.postgres.port);
     members.run(&primary, &create_table, Duration::from_mins(1)).await?;
     Ok(members)

@@ -12,9 +12,8 @@ use crate::component::dr::operations::guards;
 use crate::component::patroni::facts::PatroniFact;
 use crate::component::patroni::operations::members::PostgresMembers;
 use crate::component::postgres::operations::upgrade::{UpgradeMode, upgrade_script};
-use crate::connection::connect;
+use crate::connection::{checkout, connect};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::LockedHosts;
 use crate::group::GroupId;
 use crate::report::ui::Ui;
 use crate::resource::{Kind, Package};
@@ -78,7 +77,7 @@ async fn upgrade_data(ui: &Ui, workspace: &Workspace, args: &UpgradeArgs) -> Res
     if let Some(failure) = unpinned_standalone_error(workspace, current) {
         return Err(failure);
     }
-    let hosts = LockedHosts::lock(&reached.ok, "upgrade").await?;
+    let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "upgrade").await?;
     let replicas = members.iter().filter(|name| **name != primary).map(|name| (*name).to_owned()).collect();
     let rest_port = workspace.inventory.postgres.rest_port;
     let members = PostgresMembers { ui, hosts, primary, replicas, rest_port };
@@ -203,7 +202,7 @@ async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
     let (reached, observed) =
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     let Some(leader) = GroupId::PATRONI.leader_host(&observed.view) else { return Ok(()) };
-    let hosts = LockedHosts::lock(&reached.ok, "upgrade").await?;
+    let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "upgrade").await?;
     let failed = |why: String| {
         Failure::new(
             Reason::Host,

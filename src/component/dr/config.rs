@@ -27,7 +27,11 @@ pub(crate) fn other_regions(tables: &Tables) -> impl Iterator<Item = (&str, &Tab
 }
 
 pub(crate) fn region_slot(tables: &Tables) -> String {
-    format!("{SLOT_PREFIX}{}", tables.cluster.name.to_ascii_lowercase().replace('-', "_"))
+    slot_of_region(&tables.cluster.name)
+}
+
+pub(crate) fn slot_of_region(name: &str) -> String {
+    format!("{SLOT_PREFIX}{}", name.to_ascii_lowercase().replace('-', "_"))
 }
 
 pub(crate) fn is_initial_primary(tables: &Tables) -> bool {

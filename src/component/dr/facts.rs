@@ -101,6 +101,8 @@ pub(crate) struct RegionState {
     pub(crate) has_empty_member: bool,
     /// Patroni's dynamic configuration, or null if it is unknown.
     pub(crate) config: Json,
+    /// The Unix time by the leader's clock, or 0 without a leader.
+    pub(crate) time: u64,
 }
 
 impl RegionState {
@@ -129,6 +131,8 @@ impl RegionState {
         };
         let holder = patroni.lock_holder().map(|row| patroni.host_of(&row.name).to_owned());
         state.leader = writer.or(holder).filter(|host| state.members.contains_key(host));
+        let leader_facts = state.leader.as_ref().and_then(|host| facts.get(host));
+        state.time = leader_facts.map_or(0, |facts| facts.identity.time);
         state
     }
 
@@ -152,6 +156,22 @@ impl RegionState {
     /// Returns a number that is highest in the region that was promoted last.
     pub(crate) fn epoch(&self) -> u64 {
         self.config["promotion"]["epoch"].as_u64().unwrap_or(0)
+    }
+
+    /// Returns the highest epoch of this region, or of any region that its guard has queried.
+    pub(crate) fn highest_known_epoch(&self) -> u64 {
+        self.config["promotion"]["highest_seen_epoch"].as_u64().unwrap_or(0).max(self.epoch())
+    }
+
+    /// Returns the replication slots that Patroni keeps for other regions.
+    pub(crate) fn region_slots(&self) -> impl Iterator<Item = &str> {
+        let names = self.config["slots"].as_object().into_iter().flatten().map(|(name, _)| name.as_str());
+        names.filter(|name| name.starts_with(SLOT_PREFIX))
+    }
+
+    /// Returns whether a member of this region sends WAL through `slot`.
+    pub(crate) fn is_sending_to(&self, slot: &str) -> bool {
+        self.members.values().any(|member| member.slots.get(slot).is_some_and(|slot| slot.is_streaming))
     }
 
     /// Returns whether the two regions are known to hold unrelated databases.

@@ -9,6 +9,7 @@ pub(crate) use view::{is_leader, is_primary};
 use serde_json::Value;
 
 use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS, WRITE_STATUS, json_responses, timeouts};
+use crate::inventory::Tables;
 use crate::shell::quote;
 
 /// The settings needed to probe a Patroni member.
@@ -18,6 +19,17 @@ pub struct PatroniEndpoint {
     pub url: String,
     pub ca: String,
     pub data: String,
+}
+
+impl PatroniEndpoint {
+    /// Returns the endpoint of a node's own member, for a command that has not expanded the playbooks.
+    pub(crate) fn local(tables: &Tables) -> Self {
+        Self {
+            url: format!("https://127.0.0.1:{}", tables.postgres.rest_port),
+            ca: "/etc/hacluster/pki/ca.crt".to_owned(),
+            data: tables.postgres.data.as_deref().unwrap_or_default().to_owned(),
+        }
+    }
 }
 
 /// The state of a Patroni member as probed from its own host: the responses of three REST

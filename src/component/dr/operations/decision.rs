@@ -1,6 +1,9 @@
 //! Decides from the observed regions whether a change of roles is safe. Nothing here contacts a node.
 
+use std::collections::BTreeSet;
+
 use crate::cli::{DemoteArgs, PromoteArgs};
+use crate::component::dr::config::{SLOT_PREFIX, slot_of_region};
 use crate::component::dr::facts::{MemberState, RegionState, Role};
 use crate::error::{Failure, Reason};
 use crate::report::size::format_bytes;
@@ -80,11 +83,59 @@ pub(crate) fn plan_promotion(
             "if you intend that, remove `delay` from [dr] and run `hacluster apply` first",
         ));
     }
+    check_unlisted_regions(target, others, args)?;
     let Some(index) = primary else {
-        return check_takeover(target, leader, others, args).map(|()| Promotion::Takeover);
+        check_takeover(target, leader, others, args)?;
+        return check_senders(target, others).map(|()| Promotion::Takeover);
     };
     let lag = others[index].1.bytes_missing_from(leader) + leader.unreplayed_bytes;
     check_switch(target, others[index], lag, args).map(|()| Promotion::Switch(index))
+}
+
+/// Returns the regions that have a replication slot although `dr.regions` does not list them. The names come
+/// from the slots, so they are in lower case and have underscores instead of hyphens.
+pub(crate) fn unlisted_regions<'a>(target: NamedState<'a>, others: &[NamedState<'a>]) -> BTreeSet<&'a str> {
+    let all = || others.iter().copied().chain([target]);
+    let slots = all().flat_map(|(_, state)| state.region_slots());
+    let unlisted = slots.filter(|slot| all().all(|(name, _)| slot_of_region(name) != *slot));
+    unlisted.filter_map(|slot| slot.strip_prefix(SLOT_PREFIX)).collect()
+}
+
+fn check_unlisted_regions(
+    target: NamedState<'_>,
+    others: &[NamedState<'_>],
+    args: &PromoteArgs,
+) -> Result<(), Failure> {
+    let is_fenced =
+        |name: &str| args.fenced.iter().any(|fenced| slot_of_region(fenced) == slot_of_region(name));
+    unlisted_regions(target, others).into_iter().find(|name| !is_fenced(name)).map_or(Ok(()), |name| {
+        let message = format!(
+            "region {name} has a replication slot and may be the primary, but `dr.regions` does not list it"
+        );
+        Err(refusal(&message, "update the inventories, for example with `git pull`")
+            .hint(format!("if the nodes of that region are powered off, pass --fenced {name}")))
+    })
+}
+
+/// Fails if a region receives WAL from a server outside the listed regions, which may accept writes.
+fn check_senders(target: NamedState<'_>, others: &[NamedState<'_>]) -> Result<(), Failure> {
+    let all = || [target].into_iter().chain(others.iter().copied());
+    let has_listed_sender = |name: &str| all().any(|(_, sender)| sender.is_sending_to(&slot_of_region(name)));
+    all().find(|(name, state)| state.is_streaming() && !has_listed_sender(name)).map_or(Ok(()), |(name, _)| {
+        Err(refusal(
+            &format!("region {name} is still streaming from a server that this command cannot reach, which may accept writes"),
+            "update the inventories, for example with `git pull`, or power that server's region off",
+        ))
+    })
+}
+
+/// Returns the epoch of a new promotion, which is higher than every epoch that a reachable region knows.
+///
+/// The time orders the promotion after those that no reachable region has seen. It comes from the region's
+/// leader, because the nodes synchronize their clocks and the control machine may not.
+pub(crate) fn next_epoch(target: &RegionState, others: &[NamedState<'_>]) -> u64 {
+    let known = others.iter().map(|(_, other)| other.highest_known_epoch());
+    known.fold(target.highest_known_epoch().max(target.time), u64::max) + 1
 }
 
 /// Checks that the primary region can hand over to `target`, which is `lag` bytes behind, without losing data.

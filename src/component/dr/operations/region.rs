@@ -8,11 +8,12 @@ use futures_util::future::try_join_all;
 use crate::component::dr::config::members;
 use crate::component::dr::facts::{RegionState, probe_script};
 use crate::component::patroni::facts::PatroniEndpoint;
-use crate::connection::connect;
+use crate::connection::{checkout, connect};
 use crate::error::{Failure, Reason};
 use crate::exec::{HostResults, LockedHosts, now, probe_all};
 use crate::facts::Needs;
 use crate::plan::ObservedState;
+use crate::report::ui::Ui;
 use crate::shell::quote;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
@@ -31,8 +32,8 @@ pub(crate) struct Region<'a> {
 }
 
 impl<'a> Region<'a> {
-    /// Observes a region, which may be unreachable. With `command`, locks its reachable hosts first.
-    pub(crate) async fn open(workspace: &'a Workspace, command: Option<&str>) -> Result<Self, Failure> {
+    /// Observes a region, which may be unreachable. With `lock`, locks its reachable hosts for that command first.
+    pub(crate) async fn open(workspace: &'a Workspace, lock: Option<(&Ui, &str)>) -> Result<Self, Failure> {
         let names: Vec<&str> = workspace
             .hosts
             .iter()
@@ -40,8 +41,8 @@ impl<'a> Region<'a> {
             .map(|host| host.name.as_str())
             .collect();
         let reached = connect::connect_hosts(workspace, &names, &()).await?;
-        let locked = match command.filter(|_| !reached.ok.is_empty()) {
-            Some(command) => Some(LockedHosts::lock(&reached.ok, command).await?),
+        let locked = match lock.filter(|_| !reached.ok.is_empty()) {
+            Some((ui, command)) => Some(checkout::lock_cluster(ui, workspace, &reached.ok, command).await?),
             None => None,
         };
         let probers = connect::probers_for(&reached);
@@ -70,11 +71,7 @@ impl<'a> Region<'a> {
         let inventory = &self.workspace.inventory;
         let mut needs = Needs::default();
         needs.queries.insert(probe_script(inventory));
-        needs.services.patroni = Some(PatroniEndpoint {
-            url: format!("https://127.0.0.1:{}", inventory.postgres.rest_port),
-            ca: "/etc/hacluster/pki/ca.crt".to_owned(),
-            data: self.data_directory().to_owned(),
-        });
+        needs.services.patroni = Some(PatroniEndpoint::local(inventory));
         let needs = members(inventory).into_iter().map(|host| (host.name, needs.clone())).collect();
         let observed =
             ObservedState::new(probe_all(&self.probers.ok, &needs, &()).await.ok, BTreeMap::new(), now());
@@ -191,10 +188,10 @@ impl<'a> Region<'a> {
 pub(crate) async fn open_all<'a>(
     own: &'a Workspace,
     others: &'a [Workspace],
-    command: Option<&str>,
+    lock: Option<(&Ui, &str)>,
 ) -> Result<(Region<'a>, Vec<Region<'a>>), Failure> {
     let all = std::iter::once(own).chain(others);
-    let mut regions = try_join_all(all.map(|workspace| Region::open(workspace, command))).await?;
+    let mut regions = try_join_all(all.map(|workspace| Region::open(workspace, lock))).await?;
     Ok((regions.remove(0), regions))
 }
 

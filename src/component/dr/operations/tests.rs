@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::decision::{Promotion, check_bootstrap, check_demotion, plan_promotion, rejoin_loss};
+use super::decision::{Promotion, check_bootstrap, check_demotion, next_epoch, plan_promotion, rejoin_loss};
 use crate::cli::{DemoteArgs, PromoteArgs};
-use crate::component::dr::facts::{MemberState, RegionState, Role};
+use crate::component::dr::facts::{MemberState, RegionState, Role, SlotState};
 use crate::error::Reason;
 
 /// Returns a region with one member, whose timelines end at the positions `ends`.
@@ -124,4 +124,34 @@ fn two_existing_databases_cannot_be_joined() {
     assert!(check_bootstrap(("eu", &eu), true, &[("us", &us)], "eu").is_ok());
     us.members.get_mut("node").unwrap().system_id = "other".to_owned();
     assert!(check_bootstrap(("eu", &eu), true, &[("us", &us)], "eu").is_err());
+}
+
+#[test]
+fn a_takeover_is_refused_while_wal_arrives_from_an_unlisted_server() {
+    let (us, mut eu) = (streaming(&[100]), region(Role::Fenced, &[100]));
+    let lossy = PromoteArgs { accept_data_loss: true, ..PromoteArgs::default() };
+    assert_eq!(promote(&us, &eu, &lossy), Err(Reason::Unsafe));
+    assert_eq!(promote(&region(Role::Standby, &[100]), &streaming(&[100]), &lossy), Err(Reason::Unsafe));
+    // A standby with a single upstream address also streams from a fenced region.
+    let slot = SlotState { is_streaming: true, ..SlotState::default() };
+    eu.members.get_mut("node").unwrap().slots.insert("hacluster_region_us".to_owned(), slot);
+    assert_eq!(promote(&us, &eu, &PromoteArgs::default()), Ok(Promotion::Takeover));
+}
+
+#[test]
+fn a_region_that_only_has_a_slot_must_be_fenced() {
+    let slots = json!({ "slots": { "hacluster_region_eu": {}, "hacluster_region_ap_south": {}, "own": {} } });
+    let (us, eu) = (configured(region(Role::Standby, &[100]), slots), region(Role::Standby, &[100]));
+    assert_eq!(promote(&us, &eu, &PromoteArgs::default()), Err(Reason::Unsafe));
+    let fenced = PromoteArgs { fenced: vec!["ap-south".to_owned()], ..PromoteArgs::default() };
+    assert_eq!(promote(&us, &eu, &fenced), Ok(Promotion::Takeover));
+}
+
+#[test]
+fn a_new_epoch_exceeds_the_epoch_of_a_lost_region() {
+    let us = RegionState { time: 1000, ..region(Role::Standby, &[100]) };
+    let lost = RegionState::default();
+    assert_eq!(next_epoch(&us, &[("eu", &lost)]), 1001);
+    let us = configured(us, json!({ "promotion": { "epoch": 7, "highest_seen_epoch": 5000 } }));
+    assert_eq!(next_epoch(&us, &[("eu", &lost)]), 5001);
 }

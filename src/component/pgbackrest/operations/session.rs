@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::members::{MemberState, Members};
 use super::recovery_agent;
 use crate::component::pgbackrest::Instance;
+use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::host_agent::HostAgent;
 use crate::connection::{connect, no_host_error};
 use crate::error::{Exit, Failure, Reason};
@@ -58,6 +59,7 @@ impl<'a> Session<'a> {
         instance: Instance,
     ) -> Result<Self, Failure> {
         let reached = connect_to_backup_hosts(ui, workspace).await?;
+        checkout::check(ui, workspace, &reached, UnlistedPolicy::Warn).await?;
         let hosts: Vec<_> = workspace.hosts.iter().filter(|host| instance.runs_on(host)).collect();
         let inspections = hosts.iter().map(|host| async {
             let unreachable = || Failure::new(Reason::Unreachable, format!("{} is unreachable", host.name));
@@ -89,7 +91,7 @@ impl<'a> Session<'a> {
     /// Takes the lock and records the run. From here on, Ctrl-C is delivered through the returned
     /// signals.
     pub(crate) async fn begin(&mut self, arguments: &str) -> Result<StopSignals, Failure> {
-        self.locked = Some(LockedHosts::lock(&self.reached, "restore").await?);
+        self.locked = Some(checkout::lock_cluster(self.ui, self.workspace, &self.reached, "restore").await?);
         for begun in
             join_all(self.members.agents.iter_mut().map(|agent| agent.call::<()>("begin", json!({})))).await
         {

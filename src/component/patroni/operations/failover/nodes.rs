@@ -7,6 +7,7 @@ use futures_util::future::try_join_all;
 
 use super::decision::{FailoverPlan, FailoverSurvey};
 use super::position::WalPosition;
+use crate::connection::unlisted_nodes::UnlistedNode;
 use crate::error::{Failure, Reason};
 use crate::exec::LockedHosts;
 use crate::inventory::Host;
@@ -25,6 +26,8 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_secs(PROMOTION_SECONDS + 30);
 pub(crate) struct FailoverNodes<'a> {
     pub(crate) workspace: &'a Workspace,
     pub(crate) hosts: LockedHosts,
+    /// The nodes that the inventory lacks. They count as lost, because they may be running behind a partition.
+    pub(crate) unlisted: &'a [UnlistedNode],
 }
 
 impl<'a> FailoverNodes<'a> {
@@ -41,7 +44,8 @@ impl<'a> FailoverNodes<'a> {
         }
         let evidence = unreachable.iter().map(|host| self.evidence_of_running(host, &survivors, &observed));
         let evidence = try_join_all(evidence).await?;
-        let lost = unreachable.iter().map(|host| host.name.as_str()).zip(evidence).collect();
+        let lost = unreachable.iter().map(|host| host.name.as_str()).zip(evidence);
+        let lost = lost.chain(self.unlisted.iter().map(|node| (node.name.as_str(), None))).collect();
         Ok(FailoverSurvey { view: observed.view, survivors, lost, positions })
     }
 

@@ -8,12 +8,11 @@ use serde_json::{Value, json};
 use super::responses::{ImportOutcome, ImportStatus};
 use super::worker_log::{LOG_COMMAND, last_worker_error};
 use crate::component::host_agent::{agent_command, python_modules};
+use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::connect;
 use crate::connection::host_agent::HostAgent;
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::{
-    LockedHosts, Operation, OperationOutcome, Provenance, listen_for_stop_signals, wait_for_signals,
-};
+use crate::exec::{Operation, OperationOutcome, Provenance, listen_for_stop_signals, wait_for_signals};
 use crate::facts::Needs;
 use crate::group::GroupId;
 use crate::report::task_progress::TaskProgress;
@@ -44,6 +43,7 @@ impl<'a> ImportSession<'a> {
         needs: &BTreeMap<String, Needs>,
     ) -> Result<Self, Failure> {
         let (reached, observed) = connect::connect_and_observe_all(ui, workspace, needs).await?;
+        checkout::check(ui, workspace, &reached.ok, UnlistedPolicy::Warn).await?;
         let primary = GroupId::PATRONI.leader_host(&observed.view).ok_or_else(|| {
             Failure::new(Reason::Unsafe, "cannot import: the cluster has no PostgreSQL primary").hint(
                 "check the members with `hacluster status`, or create the cluster with `hacluster apply`",
@@ -93,7 +93,7 @@ impl<'a> ImportSession<'a> {
         (method, fields): (&str, Value),
         report: impl FnOnce(&ImportOutcome) -> Result<(), Failure>,
     ) -> Result<Exit, Failure> {
-        let _lock = LockedHosts::lock(&self.links, "import").await?;
+        let _lock = checkout::lock_cluster(self.ui, self.workspace, &self.links, "import").await?;
         let operation = Operation::start(
             &inventory_state_dir(&self.workspace.file),
             self.workspace.name(),
