@@ -168,9 +168,7 @@ impl From<ApplyError> for Failure {
             ApplyError::StalePlan(_) => Self::new(Reason::StalePlan, error.to_string()),
             ApplyError::Outdated(outdated) => outdated.into(),
             ApplyError::NoLock { .. } => Self::new(Reason::Unreachable, error.to_string()),
-            ApplyError::NotRetired { .. } | ApplyError::Journal(_) => {
-                Self::new(Reason::Internal, error.to_string())
-            }
+            ApplyError::Journal(_) => Self::new(Reason::Internal, error.to_string()),
         }
     }
 }

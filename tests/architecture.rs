@@ -161,7 +161,6 @@ fn read_only_commands_hold_no_writable_connection() {
                 "cmd/apply/mod.rs"
                     | "cmd/backup/tasks.rs"
                     | "connection/unlocked_hosts.rs"
-                    | "cmd/node/handover.rs"
                     | "cmd/node/remove.rs"
                     | "cmd/patch/mod.rs"
                     | "connection/checkout.rs"

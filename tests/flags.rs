@@ -24,7 +24,7 @@ const OFFLINE: [(&str, &[&str]); 8] = [
 /// Returns the arguments that a command requires after its name.
 fn required_arguments(command: &str) -> &'static [&'static str] {
     match command {
-        "hosts trust" | "node remove" | "node drain" | "ssh" => &["node1"],
+        "hosts trust" | "node remove" | "node drain" | "node undrain" | "ssh" => &["node1"],
         "drill" | "rehearse drill" => &["kill-leader"],
         "exec" => &["true"],
         "alerts silence" | "alerts unsilence" => &["NodeDown"],

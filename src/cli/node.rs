@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use clap::{Args, Subcommand};
 
 use super::TrustArgs;
+use crate::duration::SECONDS;
 
 /// Add, drain or remove a node.
 #[derive(Debug, Subcommand)]
@@ -12,16 +13,37 @@ pub enum NodeCommand {
     Add(AddArgs),
     Remove(RemoveArgs),
     Drain(DrainArgs),
+    /// Return a drained node to service.
+    ///
+    /// Kubernetes and Nomad can then schedule work on the node again. A node that you cordoned or drained
+    /// with their own commands stays so. The leader roles do not move back.
+    Undrain {
+        /// The name of the node.
+        name: String,
+    },
 }
 
-/// Move all leader roles off a node before a reboot or shutdown.
+/// Move all work off a node before a reboot or shutdown.
 ///
-/// Fails if the cluster cannot currently tolerate the loss of the node. No service is stopped, and there
-/// is nothing to undo afterwards. Kubernetes pods are not evicted; use `kubectl drain` for that.
+/// Waits for running backups, moves the node's leader roles to other nodes, and evicts its Kubernetes pods
+/// and Nomad allocations. No service is stopped. Fails if the cluster cannot currently tolerate the loss of
+/// the node. Run `node undrain` afterwards.
 #[derive(Debug, Args)]
 pub struct DrainArgs {
     /// The name of the node.
     pub name: String,
+    /// Drain the node even if the cluster cannot run without it.
+    #[arg(long)]
+    pub allow_downtime: bool,
+    /// Wait this long for each backup, handover and drain.
+    ///
+    /// A number without a unit means seconds.
+    #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = parse_timeout)]
+    pub timeout: u32,
+}
+
+fn parse_timeout(text: &str) -> Result<u32, String> {
+    SECONDS.parse_flag(text, 1..=86_400)
 }
 
 /// Add a node to the inventory and trust its SSH host key.
@@ -64,8 +86,8 @@ impl AddArgs {
 
 /// Decommission a node and remove it from the inventory.
 ///
-/// If the node is reachable, its database, voting members and VIP are stopped and disabled. Its data
-/// stays on its disk. The [[node]] table is removed unless you already removed it, and `apply` then
+/// If the node is reachable, it is drained as by `node drain`, and its database, Redis, voting members and VIP
+/// are stopped and disabled. Its data stays on its disk. The [[node]] table is removed unless you already removed it, and `apply` then
 /// shows and makes the remaining changes on the other nodes. This also works for a dead node.
 ///
 /// Removing a node often leaves an invalid number of votes. In that case, edit the inventory yourself to
@@ -78,6 +100,11 @@ pub struct RemoveArgs {
     /// The `ssh_host` of a node that is no longer in the inventory.
     #[arg(long, value_name = "HOST")]
     pub ssh_host: Option<String>,
+    /// Wait this long for each backup, handover and drain.
+    ///
+    /// A number without a unit means seconds.
+    #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = parse_timeout)]
+    pub timeout: u32,
     /// Do not ask for confirmation.
     #[arg(long)]
     pub auto_approve: bool,

@@ -4,8 +4,10 @@
 use super::apply::{self, Consent};
 use super::{block_on, consent};
 use crate::cli::{ApplyArgs, DestroyArgs, Globals};
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::connect;
 use crate::error::{Exit, Failure};
-use crate::pipeline::snapshot::SnapshotOptions;
+use crate::pipeline::snapshot::{SnapshotOptions, managed_host_names};
 use crate::plan::{PlanPermissions, Selection};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
@@ -13,6 +15,7 @@ use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit, Failure> {
     let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    block_on(check_members(ui, &workspace))??;
     workspace.prepare_destroy()?;
     let allowed = PlanPermissions { destroy: args.data, adopt: Vec::new() };
     let options = SnapshotOptions { diff: false, allowed, selection: Selection::default() };
@@ -31,4 +34,11 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit
         None,
         confirm,
     ))?
+}
+
+/// Fails if a running member would be left behind. The members are probed through the workspace's resources,
+/// so this must run before they are discarded.
+async fn check_members(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
+    let reached = connect::connect_hosts(workspace, &managed_host_names(workspace), &()).await?;
+    checkout::check(ui, workspace, &reached.ok, UnlistedPolicy::RefuseMissingNode).await.map(drop)
 }

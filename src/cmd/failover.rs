@@ -32,9 +32,7 @@ async fn fail_over(ui: &Ui, workspace: &Workspace, args: &FailoverArgs) -> Resul
     let (reached, observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     let (hosts, mut unlisted) =
         checkout::lock_cluster_with(ui, workspace, &reached.ok, "failover", UnlistedPolicy::Refuse).await?;
-    // Without etcd's member list, any node that the ledgers list may be a member.
-    let has_member_list = !observed.view.services.etcd.members.is_empty();
-    unlisted.retain(|node| !node.is_in_inventory && (!node.groups.is_empty() || !has_member_list));
+    unlisted.retain(|node| !node.is_in_inventory);
     let is_listed = |name: &&String| unlisted.iter().all(|node| node.name != **name);
     workspace.check_hosts(args.powered_off.iter().filter(is_listed))?;
     let nodes = FailoverNodes { workspace, hosts, unlisted: &unlisted };

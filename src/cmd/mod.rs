@@ -32,6 +32,7 @@ mod lock;
 mod logs;
 mod man;
 mod node;
+mod outage;
 mod output;
 mod patch;
 mod pin;
@@ -134,7 +135,8 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Hosts(command) => hosts::run(ui, globals, command),
         Command::Node(NodeCommand::Add(args)) => node::add(ui, globals, args),
         Command::Node(NodeCommand::Remove(args)) => node::remove::run(ui, globals, args),
-        Command::Node(NodeCommand::Drain(args)) => node::drain::run(ui, globals, &args.name),
+        Command::Node(NodeCommand::Drain(args)) => node::drain::drain(ui, globals, args),
+        Command::Node(NodeCommand::Undrain { name }) => node::drain::undrain(ui, globals, name),
         Command::Secrets(command) => secrets::run(ui, globals, command),
         Command::Backup(command) => backup::run(ui, globals, command),
         Command::Restore(args) => restore::run(ui, globals, args),

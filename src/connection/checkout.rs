@@ -26,6 +26,8 @@ const SHORT_COMMIT_LENGTH: usize = 8;
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum UnlistedPolicy<'a> {
     Refuse,
+    /// Refuse only a node that the inventory lacks entirely, because the command ignores the roles.
+    RefuseMissingNode,
     /// Only warn, because the service itself performs the operation, and it knows all members.
     Warn,
     /// The named node is being removed. Other members may leave in the same edit, so they are refused only
@@ -72,12 +74,13 @@ pub(crate) async fn check(
     }
     let mut nodes = Box::pin(unlisted_nodes::find(workspace, &observed, &probers)).await;
     nodes.retain(|node| !matches!(policy, UnlistedPolicy::Removing(name) if name == node.name));
-    let refuses = match policy {
+    let refuses = |node: &UnlistedNode| match policy {
         UnlistedPolicy::Refuse => true,
+        UnlistedPolicy::RefuseMissingNode => !node.is_in_inventory,
         UnlistedPolicy::Warn => false,
-        UnlistedPolicy::Removing(_) => !commits.is_empty(),
+        UnlistedPolicy::Removing(_) => !commits.is_empty() && !node.is_in_inventory,
     };
-    if let Some(node) = nodes.iter().find(|node| refuses && node.is_running) {
+    if let Some(node) = nodes.iter().find(|node| node.is_running && refuses(node)) {
         let message = format!("{}; nothing was changed", node.describe(workspace));
         return Err(Failure::new(Reason::Unsafe, message).hint(node.advice()));
     }

@@ -48,13 +48,11 @@ impl UnlistedNode {
 
     pub(crate) fn advice(&self) -> String {
         let removal = if self.is_running && !self.is_in_inventory {
-            format!("node remove {}", self.name)
+            format!("`hacluster node remove {}`", self.name)
         } else {
-            "apply".to_owned()
+            "`hacluster apply`".to_owned()
         };
-        format!(
-            "update the inventory, for example with `git pull`, or complete the removal with `hacluster {removal}`"
-        )
+        format!("update the inventory, for example with `git pull`, or complete the removal with {removal}")
     }
 
     /// Returns the commands that succeed if the node accepts a connection, one for each port.

@@ -22,8 +22,6 @@ pub enum ApplyError {
     /// The lock could not be acquired, for example because the host has become unreachable.
     #[error("{host}: cannot acquire the cluster lock: {why}")]
     NoLock { host: String, why: String },
-    #[error("{host}: cannot stop the units: {why}")]
-    NotRetired { host: String, why: String },
     #[error("cannot write the journal: {0}")]
     Journal(#[from] std::io::Error),
     /// The hosts changed between planning and locking. Holds the id of an affected resource.

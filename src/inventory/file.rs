@@ -85,6 +85,11 @@ impl Inventory {
         self.hosts.get_or_init(|| hosts(&self.tables)).clone()
     }
 
+    /// Returns a copy with other hosts. The tables are unchanged, and the copy is not validated.
+    pub(crate) fn with_hosts(&self, hosts: Vec<Host>) -> Self {
+        Self { hosts: hosts.into(), ..self.clone() }
+    }
+
     /// Returns the declared failure domains, the widest kind first.
     pub fn failure_domains(&self) -> Vec<FailureDomain> {
         let hosts = self.hosts();

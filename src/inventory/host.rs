@@ -137,6 +137,40 @@ fn node(tables: &Tables, index: usize) -> Host {
     }
 }
 
+/// The known properties of a node that was deleted from the inventory.
+#[derive(Debug)]
+pub(crate) struct FormerNode<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) address: Ipv4Addr,
+    pub(crate) roles: Vec<&'static str>,
+    pub(crate) site: Option<String>,
+    /// The names of the node's etcd members.
+    pub(crate) etcd_members: Vec<String>,
+}
+
+/// Returns the host for a former node, which has the SSH settings of the first node.
+pub(crate) fn former_node(tables: &Tables, former: FormerNode<'_>, index: usize) -> Host {
+    let FormerNode { name, address, roles, site, etcd_members } = former;
+    let is_lettered = etcd_members.iter().any(|member| member != name);
+    let count = etcd_members.len().try_into().unwrap_or_default();
+    Host {
+        name: name.to_owned(),
+        address,
+        roles,
+        tags: tags(tables, address, &[]),
+        failure_domains: domain_names(
+            tables,
+            address,
+            [site.as_deref().map(Name::from).as_ref(), None, None],
+        ),
+        etcd_members: members(tables, name, address, count, is_lettered),
+        index,
+        ssh_host: address.to_string(),
+        subnet: tables.lan_meant(address).subnet,
+        ..node(tables, 0)
+    }
+}
+
 fn nas(tables: &Tables, index: usize) -> Host {
     let nas = &tables.truenas;
     let tags = tags(tables, nas.address, &nas.tags);

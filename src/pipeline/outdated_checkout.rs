@@ -16,7 +16,7 @@ pub(super) struct CheckoutFindings {
 /// Compares the checkout with the cluster.
 ///
 /// Deleting a node from the inventory is the way to remove it, so a running member that the inventory lacks is
-/// refused only if the checkout also lacks an applied commit, or if `destroy` would leave the member behind.
+/// refused only if the checkout also lacks an applied commit.
 pub(super) async fn examine(
     workspace: &Workspace,
     observed: &ObservedState,
@@ -33,7 +33,7 @@ pub(super) async fn examine(
     let nodes = unlisted_nodes::find(workspace, observed, probers).await;
     for node in nodes.iter().filter(|node| node.is_running && !node.is_in_inventory) {
         let text = format!("{}: {}", node.describe(workspace), node.advice());
-        if commits.is_empty() && !workspace.is_destroying {
+        if commits.is_empty() {
             findings.warnings.push(format!("Warning: {text}"));
         } else {
             findings.refusals.push(text);

@@ -11,6 +11,7 @@ pub(crate) mod cluster_files;
 pub(crate) mod deprecations;
 pub(crate) mod external_secrets;
 pub(crate) mod flatten;
+pub(crate) mod former_node;
 pub(crate) mod history_entry;
 pub(crate) mod limits;
 pub(crate) mod lock_file;

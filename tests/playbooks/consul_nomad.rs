@@ -78,3 +78,21 @@ fn invalid_layouts_are_rejected() {
         assert!(error.to_string().contains(expected), "{to}: {error}");
     }
 }
+
+#[test]
+fn a_consul_server_has_data_with_either_log_store() {
+    let cluster = cluster_with("", "");
+    let member = cluster
+        .resources
+        .iter()
+        .find_map(|one| one.group_member().filter(|member| member.group == "consul@north"));
+    let command = member.unwrap().commands.has_data.as_deref().unwrap();
+    for (path, has_data) in [("raft/raft.db", true), ("raft/wal", true), ("serf", false)] {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(dir.path().join(path)).unwrap();
+        let script = command.replace("/var/lib/consul", ".");
+        let status =
+            std::process::Command::new("sh").args(["-c", &script]).current_dir(&dir).status().unwrap();
+        assert_eq!(status.success(), has_data, "{path}");
+    }
+}

@@ -72,8 +72,8 @@ async fn run_drill(
 ) -> Result<DrillReport, Failure> {
     let (reached, observed) =
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
-    let scenario = DrillScenario::new(workspace, &observed, fault)?;
     let hosts = UnlockedHosts::new(ui, workspace, reached.ok, "drill", UnlistedPolicy::Refuse).await?;
+    let scenario = DrillScenario::new(workspace, &observed, fault)?;
     ui.print(&scenario.describe())?;
     consent::confirm_cluster_name(ui, workspace.name(), confirm)?;
     // Do not hold the lock during the drill, because the service that repairs the etcd quorum waits while a

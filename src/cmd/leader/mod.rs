@@ -3,7 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::node::{candidates, handover};
+use super::node::candidates;
+use super::outage::handover;
 use super::{block_on, consent, status};
 use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
 use crate::component::patroni::group::{ineligibility_reason, switchover_between};
@@ -254,9 +255,8 @@ fn switchover_script(
     leader: &str,
     wanted: &Handover,
 ) -> String {
-    let members = handover::group_resources(workspace, leader, None);
     let (from, to) = (quote(&wanted.from), quote(&wanted.to));
-    handover::handover_script(workspace, &members, observed, GroupId::PATRONI, wanted).map_or_else(
+    handover::handover_script(workspace, leader, observed, GroupId::PATRONI, wanted).map_or_else(
         |_| patronictl(&format!("switchover --leader {from} --candidate {to} --force")),
         |script| script.expose().to_owned(),
     )

@@ -1,10 +1,17 @@
-//! `node drain`: moves all leader roles off a node, so that it can be restarted or shut down.
+//! `node drain` and `node undrain`: take a node out of service for maintenance, and return it afterwards.
 
-use super::remove;
-use crate::cli::Globals;
+use std::time::Duration;
+
+use super::leaving::LeavingNode;
+use crate::cli::{DrainArgs, Globals};
 use crate::cmd::block_on;
+use crate::cmd::outage::Outage;
+use crate::cmd::outage::cluster_health::OutageKind;
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::Retirement;
+use crate::inventory::Host;
+use crate::pipeline::snapshot::managed_host_names;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
@@ -12,28 +19,73 @@ use crate::workspace::history_entry::HistoryEntry;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
 
-pub(crate) fn run(ui: &Ui, globals: &Globals, name: &str) -> Result<Exit, Failure> {
+pub(crate) fn drain(ui: &Ui, globals: &Globals, args: &DrainArgs) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Required)?;
-    workspace.check_hosts([&name.to_owned()])?;
-    block_on(drain(ui, &workspace, name))??;
+    let host = find_host(&workspace, &args.name)?;
+    block_on(Box::pin(take_out(ui, &workspace, host, args)))??;
     Ok(Exit::Clean)
 }
 
-async fn drain(ui: &Ui, workspace: &Workspace, name: &str) -> Result<(), Failure> {
+pub(crate) fn undrain(ui: &Ui, globals: &Globals, name: &str) -> Result<Exit, Failure> {
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
+    let host = find_host(&workspace, name)?;
+    block_on(Box::pin(async {
+        let outage = lock(ui, &workspace, host, "undrain", UnlistedPolicy::Warn).await?;
+        let entry = HistoryEntry::start(ui, &workspace, format!("node undrain {name}"));
+        entry.finish(outage.return_to_service(host).await)
+    }))??;
+    ui.print_success(&format!("{name} is no longer drained.\n"))?;
+    Ok(Exit::Clean)
+}
+
+fn find_host<'a>(workspace: &'a Workspace, name: &str) -> Result<&'a Host, Failure> {
+    workspace.check_hosts([&name.to_owned()])?;
+    let host = workspace.hosts.iter().find(|host| host.name == name && !host.is_hypervisor());
+    host.ok_or_else(|| {
+        Failure::new(Reason::Usage, format!("{name} is a hypervisor, not a cluster member"))
+            .hint("name the node that runs on it")
+    })
+}
+
+/// Connects to the cluster and locks it for `node COMMAND`. Fails if `host` is unreachable.
+async fn lock<'a>(
+    ui: &'a Ui,
+    workspace: &'a Workspace,
+    host: &Host,
+    command: &str,
+    policy: UnlistedPolicy<'_>,
+) -> Result<Outage<'a>, Failure> {
     let reporter = Reporter::for_read_only(ui);
-    let leaving = remove::inspect_leaving_node(workspace, name, &reporter).await;
+    let reached = connect::connect_hosts(workspace, &managed_host_names(workspace), &reporter).await;
     reporter.finish();
-    let mut leaving = leaving?;
-    leaving.wait_for_successor(ui).await;
-    leaving.check_can_stop()?;
-    let unreachable =
-        || Failure::new(Reason::Unreachable, format!("cannot drain {name}: the node is unreachable"));
-    let retirement = Retirement::begin(&leaving.reached.ok, name, "node drain").await;
-    let retirement = retirement?.ok_or_else(unreachable)?;
-    ui.print(&leaving.describe_handovers())?;
+    let reached = reached?;
+    if !reached.ok.contains_key(&host.name) {
+        let message = format!("cannot {command} {}: the node is unreachable", host.name);
+        let cause = reached.failed.get(&host.name).map(|error| &error.why);
+        return Err(cause.into_iter().fold(Failure::new(Reason::Unreachable, message), Failure::hint));
+    }
+    let command = format!("node {command}");
+    let (hosts, _) = checkout::lock_cluster_with(ui, workspace, &reached.ok, &command, policy).await?;
+    let kind = OutageKind::Drain { allows_downtime: false };
+    Ok(Outage { ui, workspace, hosts, unreachable: reached.failed, kind, timeout: Duration::ZERO })
+}
+
+async fn take_out(ui: &Ui, workspace: &Workspace, host: &Host, args: &DrainArgs) -> Result<(), Failure> {
+    let mut outage = Outage {
+        kind: OutageKind::Drain { allows_downtime: args.allow_downtime },
+        timeout: Duration::from_secs(args.timeout.into()),
+        ..lock(ui, workspace, host, "drain", UnlistedPolicy::Refuse).await?
+    };
+    let leaving = LeavingNode::inspect(ui, workspace, host, &outage.probers(), outage.kind).await?;
+    ui.print(&leaving.describe_effects())?;
+    let name = &host.name;
     let entry = HistoryEntry::start(ui, workspace, format!("node drain {name}"));
-    entry.finish(leaving.hand_over(ui, workspace, &retirement).await)?;
-    Ok(ui.print_success(&format!(
-        "{name} has no leader role, and the cluster can run without it. You can restart it or shut it down.\n"
-    ))?)
+    let health = entry.finish(outage.take_out(host, async |_, _| Ok(())).await)?;
+    let state = match health.check_can_stop(host, OutageKind::Drain { allows_downtime: false }) {
+        Ok(()) => format!(
+            "{name} has no leader role, and the cluster can run without it. You can restart it or shut it down."
+        ),
+        Err(why) => format!("{name} is drained, but stopping it causes downtime: {why}."),
+    };
+    Ok(ui.print_success(&format!("{state}\nAfterwards, run `hacluster node undrain {name}`.\n"))?)
 }

@@ -4,8 +4,8 @@
 
 pub(crate) mod candidates;
 pub(crate) mod drain;
-pub(crate) mod handover;
 pub(crate) mod remove;
+mod leaving;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,31 +1,46 @@
 //! `node remove`: takes a node out of the cluster.
 //!
-//! If the node is reachable, its leader roles are handed over and its services are stopped. The
-//! node is then deleted from the inventory, and an `apply` removes it from the remaining members.
+//! If the node is reachable, it is drained and its services are stopped. The node is then deleted from the
+//! inventory, and an `apply` removes it from the remaining members.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
 
-use super::handover;
-use super::handover::{LeavingNode, group_resources, member_needs};
+use super::leaving::LeavingNode;
 use crate::cli::{ApplyArgs, Globals, RemoveArgs};
+use crate::cmd::outage::Outage;
+use crate::cmd::outage::cluster_health::OutageKind;
+use crate::cmd::outage::handover::resources_in_stop_order;
 use crate::cmd::{apply, block_on, consent, status};
-use crate::connection::connect;
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::{connect, unlisted_nodes};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::{Retirement, now, probe_all};
+use crate::exec::{HostResults, now, probe_all};
 use crate::expand::Resource;
-use crate::group::{GroupId, Handover};
+use crate::facts::Needs;
 use crate::pipeline::snapshot;
+use crate::plan::{ObservedState, Unreachable};
 use crate::report::Reporter;
 use crate::report::sanitize::sanitize_line;
 use crate::report::ui::Ui;
-use crate::resource::Kind;
+use crate::resource::{Kind, Script};
+use crate::shell::words;
+use crate::transport::Connection;
 use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
+
+/// The time limit for stopping all units. The units of PostgreSQL and Nomad alone allow 120 s and 220 s.
+const STOP_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// The address of a reachable node that is no longer in the inventory, and an observation that includes the node.
+type FormerNode = (Ipv4Addr, ObservedState);
 
 pub(crate) fn run(ui: &Ui, globals: &Globals, args: &RemoveArgs) -> Result<Exit, Failure> {
     let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
     let text = inventory_without_node(&workspace, &args.name)?;
-    block_on(retire_node(ui, &mut workspace, args))??;
+    block_on(Box::pin(retire_node(ui, &mut workspace, args)))??;
     if let Some(text) = text {
         super::write_inventory(
             &workspace.inventory,
@@ -45,38 +60,76 @@ pub(crate) fn run(ui: &Ui, globals: &Globals, args: &RemoveArgs) -> Result<Exit,
     )
 }
 
-/// Asks for confirmation, hands over the node's leader roles and stops its services.
+/// Asks for confirmation, takes the node out of service and stops its services.
 ///
 /// These actions share one async function because a connection cannot outlive the runtime that opened it.
 async fn retire_node(ui: &Ui, workspace: &mut Workspace, args: &RemoveArgs) -> Result<(), Failure> {
+    let (name, policy) = (args.name.as_str(), UnlistedPolicy::Removing(&args.name));
     let reporter = Reporter::for_read_only(ui);
-    let leaving = inspect_node_at(workspace, &args.name, args.ssh_host.as_deref(), &reporter).await;
+    let connected = connect_to_cluster(workspace, args, &reporter).await;
     reporter.finish();
-    let mut leaving = leaving?;
-    leaving.wait_for_successor(ui).await;
-    leaving.check_can_stop()?;
-    ui.print(&leaving.describe_removal())?;
-    let pending = unrelated_pending_changes(ui, workspace, &leaving).await?;
-    ui.print(&describe_pending_changes(&pending))?;
-    if !args.auto_approve {
-        consent::confirm_yes(ui, &format!("\nTake {} out of service?", args.name))?;
+    let (reached, former) = connected?;
+    checkout::check(ui, workspace, &reached.ok, policy).await?;
+    let pending = describe_pending_changes(&unrelated_pending_changes(ui, workspace, name, &reached).await?);
+    if let Some((address, observed)) = former {
+        workspace.add_former_node(name, address, &observed)?;
     }
-    let retirement = Retirement::begin(&leaving.reached.ok, leaving.name, "node remove").await?;
-    let Some(retirement) = retirement else { return Ok(()) };
-    leaving.hand_over(ui, workspace, &retirement).await?;
-    retirement.stop(&leaving.units).await.map_err(Failure::from)
+    let workspace = &*workspace;
+    let confirm = |description: String| {
+        ui.print(&format!("{description}{pending}"))?;
+        if args.auto_approve {
+            Ok(())
+        } else {
+            consent::confirm_yes(ui, &format!("\nTake {name} out of service?"))
+        }
+    };
+    let Some(host) = workspace.hosts.iter().find(|host| host.name == name && reached.ok.contains_key(name))
+    else {
+        return confirm(describe_unreachable(name, reached.failed.get(name)));
+    };
+    let (kind, units) = (OutageKind::Removal, units_to_stop(workspace, name));
+    let leaving = LeavingNode::inspect(ui, workspace, host, &connect::probers_for(&reached), kind).await?;
+    confirm(format!(
+        "{name} is reachable:\n{}  services to stop permanently: {}\n  its data stays on its disk\n",
+        leaving.describe_effects(),
+        units.join(", ")
+    ))?;
+    let (hosts, _) = checkout::lock_cluster_with(ui, workspace, &reached.ok, "node remove", policy).await?;
+    let timeout = Duration::from_secs(args.timeout.into());
+    let mut outage = Outage { ui, workspace, hosts, unreachable: reached.failed, kind, timeout };
+    outage.take_out(host, async |_, _| Ok(())).await?;
+    outage.report(host, "stop", "stopping its services");
+    outage.run_step(name, &format!("stop the services of {name}"), stop_script(&units), STOP_TIMEOUT).await
+}
+
+/// Connects to all nodes. Also returns the leaving node, if it is reachable but no longer in the inventory.
+async fn connect_to_cluster(
+    workspace: &Workspace,
+    args: &RemoveArgs,
+    reporter: &Reporter,
+) -> Result<(HostResults<Arc<Connection>>, Option<FormerNode>), Failure> {
+    let names = snapshot::managed_host_names(workspace);
+    let is_listed = names.contains(&args.name.as_str());
+    if args.ssh_host.is_some() && is_listed {
+        let message = format!("--ssh-host does not apply, because {} is still in the inventory", args.name);
+        return Err(Failure::new(Reason::Usage, message).hint("omit the option"));
+    }
+    let mut reached = connect::connect_hosts(workspace, &names, reporter).await?;
+    let former =
+        if is_listed { None } else { contact_unlisted_node(workspace, args, &mut reached, reporter).await? };
+    Ok((reached, former))
 }
 
 /// Returns the ids of unrelated pending changes on other hosts, which the final `apply` also makes.
 async fn unrelated_pending_changes(
     ui: &Ui,
     workspace: &mut Workspace,
-    leaving: &LeavingNode<'_>,
+    name: &str,
+    reached: &HostResults<Arc<Connection>>,
 ) -> Result<Vec<String>, Failure> {
-    let reached = connect::probers_for(&leaving.reached);
-    let reading =
-        snapshot::take_snapshot(workspace, ui, &reached, &snapshot::SnapshotOptions::default(), &()).await?;
-    let others = reading.selected_changes().filter(|a| a.host != leaving.name);
+    let (probers, options) = (connect::probers_for(reached), snapshot::SnapshotOptions::default());
+    let reading = snapshot::take_snapshot(workspace, ui, &probers, &options, &()).await?;
+    let others = reading.selected_changes().filter(|a| a.host != name);
     Ok(others.filter(|a| !a.kind.manage().evicts_members()).map(|a| a.id.to_string()).collect())
 }
 
@@ -122,127 +175,71 @@ fn inventory_without_node(workspace: &Workspace, name: &str) -> Result<Option<St
     Ok(Some(text))
 }
 
-/// Probes the cluster to find the services and leader roles of the node `name`. A node that is no
-/// longer in the inventory is contacted at the address that the other members report for it.
-pub(crate) async fn inspect_leaving_node<'a>(
+/// Connects to a node that is no longer in the inventory, at the address that the cluster has for it, and adds
+/// the connection to `reached`. Returns `None` if the node is unreachable.
+async fn contact_unlisted_node(
     workspace: &Workspace,
-    name: &'a str,
+    args: &RemoveArgs,
+    reached: &mut HostResults<Arc<Connection>>,
     reporter: &Reporter,
-) -> Result<LeavingNode<'a>, Failure> {
-    inspect_node_at(workspace, name, None, reporter).await
+) -> Result<Option<FormerNode>, Failure> {
+    let (name, needs) = (&args.name, status::group_needs(workspace));
+    let mut observed = connect::observe(workspace, &connect::probers_for(reached), &needs, reporter).await?;
+    let unlisted = unlisted_nodes::collect(&workspace.hosts, &observed);
+    let recorded = || unlisted.into_iter().find(|node| node.name == *name).map(|node| node.address);
+    let address = observed.view.services.address_of(name).or_else(recorded);
+    let Some(address) = address.and_then(|address| address.parse::<Ipv4Addr>().ok()) else {
+        let file = workspace.file.display();
+        let message = format!("unknown node {name}: it is not in {file} and is not a member of any service");
+        return Err(Failure::new(Reason::Usage, message));
+    };
+    let ssh_host = args.ssh_host.clone().unwrap_or_else(|| address.to_string());
+    let found = connect::connect_unlisted_node(workspace, name, &ssh_host, reporter).await?;
+    let needs = BTreeMap::from([(name.clone(), Needs::default())]);
+    let probed = probe_all(&connect::probers_for(&found).ok, &needs, reporter).await;
+    reached.failed.extend(found.failed.into_iter().chain(probed.failed));
+    let Some(facts) = probed.ok.get(name) else { return Ok(None) };
+    if args.ssh_host.is_some() && facts.identity.interface_of(&address.to_string()).is_none() {
+        let message =
+            format!("the machine at {ssh_host} is not {name}: it does not have the address {address}");
+        return Err(Failure::new(Reason::Usage, message).hint("correct --ssh-host"));
+    }
+    reached.ok.extend(found.ok);
+    observed.update(probed.ok, now());
+    Ok(Some((address, observed)))
 }
 
-/// Like [`inspect_leaving_node`], but contacts a node that is no longer in the inventory at `ssh_host`.
-async fn inspect_node_at<'a>(
-    workspace: &Workspace,
-    name: &'a str,
-    ssh_host: Option<&str>,
-    reporter: &Reporter,
-) -> Result<LeavingNode<'a>, Failure> {
-    let names = snapshot::managed_host_names(workspace);
-    if ssh_host.is_some() && names.contains(&name) {
-        let message = format!("--ssh-host does not apply, because {name} is still in the inventory");
-        return Err(Failure::new(Reason::Usage, message).hint("omit the option"));
-    }
-    let mut reached = connect::connect_hosts(workspace, &names, reporter).await?;
-    let mut needs = status::group_needs(workspace);
-    let mut observed = connect::observe(workspace, &connect::probers_for(&reached), &needs, reporter).await?;
-    let mut members = group_resources(workspace, name, None);
-    if !names.contains(&name) {
-        let address = observed.view.services.address_of(name).ok_or_else(|| {
-            Failure::new(
-                Reason::Usage,
-                format!(
-                    "unknown node {name}: it is not in {} and is not a member of any service",
-                    workspace.file.display()
-                ),
-            )
-        })?;
-        let found =
-            connect::connect_unlisted_node(workspace, name, ssh_host.unwrap_or(&address), reporter).await?;
-        members = handover::group_resources(workspace, name, Some(&address));
-        let own = BTreeMap::from([(name.to_owned(), member_needs(&members))]);
-        let probed = probe_all(&connect::probers_for(&found).ok, &own, reporter).await;
-        if let (Some(ssh_host), Some(facts)) = (ssh_host, probed.ok.get(name))
-            && facts.identity.interface_of(&address).is_none()
-        {
-            let message =
-                format!("the machine at {ssh_host} is not {name}: it does not have the address {address}");
-            return Err(Failure::new(Reason::Usage, message).hint("correct --ssh-host"));
-        }
-        observed.update(probed.ok, now());
-        needs.extend(own);
-        reached.ok.extend(found.ok);
-        reached.failed.extend(found.failed);
-        reached.failed.extend(probed.failed);
-    }
-    Ok(LeavingNode { name, units: unit_names(&members), members, reached, needs, observed })
-}
-
-fn unit_names(members: &[Resource]) -> Vec<String> {
+/// Returns the units that must not outlive the node's membership, in the order in which they stop. Redis is
+/// not in a group, but the remaining Sentinels could promote it.
+fn units_to_stop(workspace: &Workspace, name: &str) -> Vec<String> {
     let unit = |resource: &Resource| match &resource.kind {
-        Kind::Unit(unit) => Some(unit.full_name()),
+        Kind::Unit(unit) if !unit.masked => Some(unit.full_name()),
         _ => None,
     };
-    members.iter().filter_map(unit).collect()
+    let resources = resources_in_stop_order(workspace, name);
+    resources
+        .filter(|resource| resource.group.is_some() || resource.playbook == "redis")
+        .filter_map(unit)
+        .collect()
 }
 
-impl LeavingNode<'_> {
-    pub(crate) fn is_reachable(&self) -> bool {
-        self.reached.ok.contains_key(self.name)
-    }
+/// Returns the script that stops and disables `units` in the given order. The node's data is not touched.
+fn stop_script(units: &[String]) -> Script {
+    let units = words(units.iter().map(String::as_str));
+    Script::new(format!(
+        "for unit in {units}; do\n  systemctl cat \"$unit\" >/dev/null 2>&1 || continue\n  \
+         systemctl disable --now \"$unit\" || exit 1\ndone\n"
+    ))
+}
 
-    /// Fails unless every group keeps its quorum and has a candidate for leader without this node.
-    pub(crate) fn check_can_stop(&self) -> Result<(), Failure> {
-        connect::check_single_cluster(&self.observed)?;
-        let view = &self.observed.view;
-        let is_leader = |group: &GroupId| group.leader_host(view).as_deref() == Some(self.name);
-        let is_only_member = |group: &GroupId| {
-            is_leader(group)
-                && !group.is_partition()
-                && group.tally(view).is_some_and(|tally| tally.total == 1)
-        };
-        if let Some(group) = self.formed_groups().iter().find(|group| is_only_member(group)) {
-            return Err(self.refusal(&format!("the node is the only member of {}", group.name())));
-        }
-        let find_refusal = |group: GroupId| {
-            group.blocks_disruption(self.name, None, view).or_else(|| self.plan_handover(group).err())
-        };
-        match self.formed_groups().into_iter().find_map(find_refusal).filter(|_| self.is_reachable()) {
-            Some(why) => Err(self.refusal(&why.message)),
-            None => Ok(()),
-        }
-    }
-
-    /// Describes what the removal does to the node, for the confirmation prompt.
-    fn describe_removal(&self) -> String {
-        let name = self.name;
-        if !self.is_reachable() {
-            let error =
-                self.reached.failed.get(name).map(|error| (error.kind.singular_phrase(), error.why.as_str()));
-            let (state, why) = error.unwrap_or(("was not contacted", ""));
-            let why = why.lines().map(|line| format!("  {line}\n")).collect::<String>();
-            return format!(
-                "{name} {state}, so the remaining nodes will remove it from the cluster.\n{why}  Wipe its disk before starting it on this network again, or it will come back with its old configuration and data.\n"
-            );
-        }
-        format!(
-            "{name} is reachable:\n{}  services to stop permanently: {}\n  its data stays on its disk\n",
-            self.describe_handovers(),
-            self.units.join(", ")
-        )
-    }
-
-    /// Describes each leader role that moves to another node, one per line.
-    pub(crate) fn describe_handovers(&self) -> String {
-        let lines = self.formed_groups().into_iter().filter_map(|group| {
-            let Handover { operation: word, from, to, client_impact: cost, .. } =
-                self.plan_handover(group).ok()??;
-            let cost = if cost.is_empty() { String::new() } else { format!(", {cost}") };
-            Some(format!("  {}: {word} from {from} to {to}{cost}\n", group.name()))
-        });
-        lines.collect()
-    }
+/// Describes the removal of a node that cannot be stopped, for the confirmation prompt.
+fn describe_unreachable(name: &str, error: Option<&Unreachable>) -> String {
+    let error = error.map(|error| (error.kind.singular_phrase(), error.why.as_str()));
+    let (state, why) = error.unwrap_or(("was not contacted", ""));
+    let why = why.lines().map(|line| format!("  {line}\n")).collect::<String>();
+    format!(
+        "{name} {state}, so the remaining nodes will remove it from the cluster.\n{why}  Wipe its disk before starting it on this network again, or it will come back with its old configuration and data.\n"
+    )
 }
 
 #[cfg(test)]

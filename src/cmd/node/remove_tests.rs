@@ -1,19 +1,13 @@
-//! Tests of `node remove`: the pending changes that it lists, and its quorum check.
+//! Tests of `node remove`: the pending changes that it lists, and its model of a node that the inventory lacks.
 
-use std::sync::Arc;
-
-use serde_json::json;
+use std::collections::BTreeSet;
+use std::path::Path;
 
 use super::*;
-use crate::cmd::tests::{TestProject, converged_sections, fake_host_with, quiet_ui};
-use crate::component::etcd::facts::{EtcdFact, EtcdRow};
-use crate::component::patroni::facts::PatroniFact;
-use crate::exec::HostResults;
-use crate::facts::{Fact, Facts, Needs};
-use crate::plan::ObservedState;
-use crate::registry::services::ServiceFacts;
-use crate::transport::Connection;
-use crate::transport::fake::FakeConnection;
+use crate::cmd::tests::{TestProject, converged_sections, fake_host_with, load_workspace, quiet_ui};
+use crate::facts::Facts;
+use crate::ledger::{Ledger, OwnedResource};
+use crate::resource::Change;
 
 #[test]
 fn other_pending_changes_are_listed() {
@@ -36,90 +30,77 @@ async fn pending_changes_exclude_the_removed_node() {
         (name.to_owned(), Arc::new(Connection::Fake(fake)))
     };
     let reached = HostResults { ok: ["n1", "n2"].map(host).into(), failed: BTreeMap::new() };
-    let leaving = LeavingNode {
-        name: "n1",
-        members: Vec::new(),
-        units: Vec::new(),
-        reached,
-        needs: BTreeMap::new(),
-        observed: ObservedState::new(BTreeMap::new(), BTreeMap::new(), 1),
-    };
     assert_eq!(
-        unrelated_pending_changes(&quiet_ui(), &mut workspace, &leaving).await.unwrap(),
+        unrelated_pending_changes(&quiet_ui(), &mut workspace, "n1", &reached).await.unwrap(),
         ["n2/package:curl", "n2/command:guarded"]
     );
 }
 
-/// If only two of three servers are healthy, K3s would lose its quorum when a healthy server is removed.
-#[test]
-fn server_needed_for_k3s_quorum_cannot_be_removed() {
-    let row =
-        |name: &str| EtcdRow { id: name.into(), name: name.into(), peer_urls: Vec::new(), is_learner: false };
-    let server = |healthy| EtcdFact {
-        has_data: true,
-        is_healthy: healthy,
-        leader_id: Some("n1".to_owned()),
-        members: ["n1", "n2", "n3"].map(row).into(),
-        ..EtcdFact::default()
-    };
-    let host = |(name, healthy): (&str, bool)| {
-        let services = ServiceFacts { k3s: Some(Fact::Present(server(healthy))), ..ServiceFacts::default() };
-        (name.to_owned(), Facts { services, ..Facts::default() })
-    };
-    let leaving = |third| LeavingNode {
-        name: "n1",
-        members: Vec::new(),
-        units: Vec::new(),
-        reached: HostResults {
-            ok: [("n1".to_owned(), Arc::new(Connection::Fake(FakeConnection::new("n1"))))].into(),
-            failed: BTreeMap::new(),
-        },
-        needs: BTreeMap::new(),
-        observed: ObservedState::new(
-            [("n1", true), ("n2", true), ("n3", third)].map(host).into(),
-            BTreeMap::new(),
-            1,
-        ),
-    };
-    leaving(true).check_can_stop().unwrap();
-    let refused = leaving(false).check_can_stop().unwrap_err();
-    assert_eq!(
-        refused.message,
-        "n1 cannot be stopped now: K3s etcd would lose quorum: 2 of 3 members healthy, 2 required"
-    );
+/// Returns the ledger that an `apply` of the workspace leaves on `name`.
+fn ledger_of(workspace: &Workspace, name: &str) -> Ledger {
+    let mut ledger = Ledger { inventory: workspace.flat_inventory(), ..Ledger::new("cold", "salt".into()) };
+    for resource in workspace.resources.iter().filter(|resource| resource.host() == Some(name)) {
+        ledger.resources.insert(resource.id.to_string(), BTreeMap::new());
+        let owned = OwnedResource::new(resource, &Change::Create(Vec::new()), None);
+        ledger.owned.extend(owned.map(|owned| (resource.id.to_string(), owned)));
+    }
+    ledger
 }
 
-#[tokio::test]
-async fn a_leaving_primary_probes_again_if_its_replica_has_not_published_its_lag() {
-    for (name, lag, probes_again) in
-        [("n1", json!("unknown"), true), ("n1", json!(0), false), ("n2", json!("unknown"), false)]
-    {
-        let cluster = json!({"members": [
-            {"name": "n1", "role": "leader", "state": "running", "timeline": 2},
-            {"name": "n2", "role": "replica", "state": "streaming", "timeline": 2, "lag": lag},
-        ]});
-        let member = json!({"state": "running", "timeline": 2, "replication_state": "streaming"});
-        let patroni = PatroniFact {
-            has_data: true,
-            member: Some(member),
-            cluster: Some(cluster),
-            ..PatroniFact::default()
-        };
-        let mut facts = Facts::default();
-        facts.services.patroni = Some(Fact::Present(patroni));
-        let replica = FakeConnection::new("n2");
-        let mut leaving = LeavingNode {
-            name,
-            members: Vec::new(),
-            units: Vec::new(),
-            reached: HostResults {
-                ok: [("n2".to_owned(), Arc::new(Connection::Fake(replica.clone())))].into(),
-                failed: BTreeMap::new(),
-            },
-            needs: [("n2".to_owned(), Needs::default())].into(),
-            observed: ObservedState::new([("n2".to_owned(), facts)].into(), BTreeMap::new(), 1),
-        };
-        leaving.wait_for_successor(&quiet_ui()).await;
-        assert_eq!(!replica.calls().is_empty(), probes_again, "{name} leaves, and the lag is {lag}");
+fn applied_state(workspace: &Workspace) -> ObservedState {
+    let facts = |name: &String| {
+        let ledger = serde_json::to_string(&ledger_of(workspace, name)).ok();
+        (name.clone(), Facts { ledger, ..Facts::default() })
+    };
+    ObservedState::new(workspace.hosts.iter().map(|host| facts(&host.name)).collect(), BTreeMap::new(), 1)
+}
+
+/// Returns what the removal of `name` depends on: its units, the probes of its members, and its workloads.
+fn removal_inputs(workspace: &Workspace, name: &str) -> impl PartialEq + std::fmt::Debug + use<> {
+    let host = workspace.hosts.iter().rfind(|host| host.name == name).unwrap();
+    let units: BTreeSet<String> = units_to_stop(workspace, name).into_iter().collect();
+    let probes = status::group_needs(workspace).remove(name).unwrap().services;
+    let declared: Vec<_> = probes.declared.into_keys().collect();
+    let roles = ["redis", "sentinel", "k3s", "k3s_node", "nomad", "docker"].map(|role| host.has(role));
+    (units, probes.etcd, probes.patroni, probes.k3s, declared, roles)
+}
+
+#[test]
+fn a_node_missing_from_the_inventory_is_modelled_on_its_own_ledger() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    for file in [
+        "inventories/lab.toml",
+        "inventories/cold-storage.toml",
+        "inventories/app-platform.toml",
+        "inventories/three-sites.toml",
+    ] {
+        let original = load_workspace(root.join(file));
+        let observed = applied_state(&original);
+        for host in original.hosts.iter().filter(|host| !host.is_hypervisor()) {
+            let mut workspace = load_workspace(root.join(file));
+            // Another machine takes over the roles in the same edit.
+            "replacement".clone_into(&mut workspace.hosts[host.index].name);
+            workspace.add_former_node(&host.name, host.address, &observed).unwrap();
+            let name = &host.name;
+            assert_eq!(removal_inputs(&workspace, name), removal_inputs(&original, name), "{file}: {name}");
+        }
     }
+}
+
+/// The first node's name is part of `etcd`, `patroni` and the keys of their resources.
+#[test]
+fn a_short_node_name_does_not_corrupt_the_units_of_a_missing_node() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("cluster.toml");
+    std::fs::write(&file, include_str!("../../../inventories/lab.toml").replace("\"node1\"", "\"t\""))
+        .unwrap();
+    let mut workspace = load_workspace(file);
+    workspace.add_former_node("node9", "192.168.15.109".parse().unwrap(), &ObservedState::default()).unwrap();
+    let units = units_to_stop(&workspace, "node9");
+    let position = |unit: &str| units.iter().position(|other| other == unit).unwrap();
+    assert!(
+        ["keepalived.service", "patroni.service", "etcd-patroni@node9.service"].map(position).is_sorted()
+    );
+    let probes = status::group_needs(&workspace).remove("node9").unwrap().services;
+    assert_eq!(probes.etcd["node9"].client_url, "https://192.168.15.109:2479");
 }

@@ -1,12 +1,11 @@
 //! `patch`: installs package updates and reboots the nodes, one at a time.
 //!
 //! The command reads each node's `NodeState` and shows a `NodePlan` for it. After the confirmation, a
-//! `Rollout` patches the nodes under the cluster lock, with the primary last. A node goes down only after a
-//! fresh `ClusterHealth` shows that all nodes are healthy and that the node has handed over its leader roles.
+//! `Rollout` patches the nodes under the cluster lock, with the primary last. The `outage` module takes
+//! each node out of service, and for a reboot it requires that all nodes are healthy.
 //!
 //! The progress is stored on the nodes, so any machine can resume an interrupted run.
 
-mod cluster_health;
 mod node_plan;
 mod node_state;
 mod rollout;
@@ -16,6 +15,8 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use serde_json::json;
 
+use super::outage::Outage;
+use super::outage::cluster_health::{ClusterHealth, OutageKind};
 use super::{block_on, consent};
 use crate::cli::{Globals, PatchArgs};
 use crate::connection::checkout::{self, UnlistedPolicy};
@@ -29,7 +30,6 @@ use crate::transport::Connection;
 use crate::workspace::Workspace;
 use crate::workspace::history_entry::HistoryEntry;
 use crate::workspace::secrets_access::SecretsAccess;
-use cluster_health::ClusterHealth;
 use node_plan::NodePlan;
 use node_state::{NodeState, PackageUpdate, inspect_script};
 use rollout::Rollout;
@@ -52,7 +52,8 @@ async fn patch(
     args: &PatchArgs,
 ) -> Result<Exit, Failure> {
     let reached = connect::connect_hosts(workspace, &managed_host_names(workspace), &()).await?;
-    let health = ClusterHealth::observe(workspace, &connect::probers_for(&reached)).await?;
+    let kind = OutageKind::Reboot { allows_downtime: args.allow_downtime };
+    let health = ClusterHealth::observe(workspace, &connect::probers_for(&reached), kind).await?;
     check_access(ui, workspace, &health.observed, args.check)?;
     let policy = if args.check { UnlistedPolicy::Warn } else { UnlistedPolicy::Refuse };
     checkout::check(ui, workspace, &reached.ok, policy).await?;
@@ -79,7 +80,9 @@ async fn patch(
     }
     let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "patch").await?;
     let entry = HistoryEntry::start(ui, workspace, format!("patch ({names})"));
-    entry.finish_with_exit(Rollout::new(ui, workspace, hosts, args).run(&plans).await)
+    let timeout = Duration::from_secs(args.timeout.into());
+    let outage = Outage { ui, workspace, hosts, unreachable: reached.failed, kind, timeout };
+    entry.finish_with_exit(Rollout { outage }.run(&plans).await)
 }
 
 /// Fails if another run is active. Unless the command only checks for updates, it also requires every node
@@ -147,7 +150,7 @@ async fn plan_nodes<'a>(
         if reboots_all {
             state.reboot_reason.get_or_insert_with(|| "--reboot was given".to_owned());
         }
-        plans.push(NodePlan::new(workspace, health, host, state));
+        plans.push(NodePlan::new(health, host, state));
     }
     plans.sort_by_key(|plan| {
         (

@@ -2,16 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::cluster_health::ClusterHealth;
 use super::node_state::{NodeState, PackageUpdate};
-use crate::cmd::status::services::placements;
-use crate::component::k3s::operations::drain::NodeDrain;
-use crate::group::GroupId;
+use crate::cmd::outage::cluster_health::{ClusterHealth, OutageKind};
 use crate::inventory::Host;
 use crate::report::plan::tagged_json;
 use crate::report::sanitize::sanitize_line;
 use crate::report::text::pluralize;
-use crate::workspace::Workspace;
 
 pub(super) struct NodePlan<'a> {
     pub host: &'a Host,
@@ -23,32 +19,17 @@ pub(super) struct NodePlan<'a> {
 }
 
 impl<'a> NodePlan<'a> {
-    pub(super) fn new(
-        workspace: &Workspace,
-        health: &ClusterHealth<'_>,
-        host: &'a Host,
-        state: NodeState,
-    ) -> Self {
+    pub(super) fn new(health: &ClusterHealth<'_>, host: &'a Host, state: NodeState) -> Self {
         if !state.needs_reboot() {
             return Self { host, state, effects: Vec::new(), downtime: Vec::new() };
         }
-        let has_switchover = health.is_postgres_primary(host) && health.has_successor(GroupId::PATRONI, host);
-        let moves = [
-            (
-                NodeDrain::new(&workspace.hosts, host).is_some(),
-                "Kubernetes pods are evicted, and their emptyDir volumes are deleted",
-            ),
-            (health.is_redis_primary(host), "the Redis primary moves first; its clients reconnect"),
-            (has_switchover, "the PostgreSQL primary moves first; writes pause briefly"),
-            (host.has("redis") && !host.has("sentinel"), "Redis on this node restarts without a failover"),
-        ];
-        let moves = moves.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
-        let only_here =
-            placements(workspace).into_iter().filter(|service| service.hosts == [host.name.as_str()]);
-        let outages = only_here.map(|service| {
-            format!("{} runs only here, and is unavailable during the reboot", service.component)
-        });
-        Self { host, state, effects: moves.chain(outages).collect(), downtime: health.downtime_reasons(host) }
+        let kind = OutageKind::Reboot { allows_downtime: false };
+        Self {
+            host,
+            state,
+            effects: health.effects(host, kind),
+            downtime: health.downtime_reasons(host, kind),
+        }
     }
 
     pub(super) fn json(&self) -> Value {

@@ -52,6 +52,7 @@ fn cluster_status(
         };
         let mut kubernetes = KubernetesFact {
             nodes: Some(["n1", "n2", "n3", "n4"].map(|node| (node.to_owned(), Health::Healthy)).into()),
+            cordoned: None,
             announcers: Some(vec!["n2".to_owned()]),
             certificate: None,
             snapshots: None,

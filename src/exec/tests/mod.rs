@@ -29,7 +29,6 @@ mod plans;
 mod properties;
 mod prune;
 mod records;
-mod retired;
 mod rolling;
 mod secrets;
 mod selection;

@@ -6,8 +6,8 @@ use std::process::Command;
 
 use crate::exec::batch::revert_timer;
 use crate::exec::batch::{BatchStep, batch_script, launch_script, reattach_script};
+use crate::exec::lock;
 use crate::exec::worker::ledgers;
-use crate::exec::{lock, retire};
 use crate::facts::RunningBatch;
 use crate::ledger::Ledger;
 use crate::resource::Script;
@@ -32,8 +32,6 @@ fn generated_scripts() -> Vec<String> {
         revert_timer::revert_script(),
         revert_timer::confirm_script("0af3"),
         ledgers::write_ledger_script("r", 7, &Ledger::new("it's", "5a17".into())),
-        retire::handover_script(&plain),
-        retire::stop_units_script(&["a.service".to_owned(), "b@it's.service".to_owned()]),
         lock::lock_script("eve on laptop"),
     ]
 }

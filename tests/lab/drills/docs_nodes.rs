@@ -28,6 +28,7 @@ fn changing_nodes(stage: &mut Stage) -> Result<String> {
     super::members::make_primary(stage, &cluster, "node2", &HOSTS)?;
     page.run(stage, "hacluster node drain")?;
     ensure!(cluster.wait_healthy(&HOSTS, seconds(60))? != "node2", "node2 is still the primary");
+    page.run(stage, "hacluster node undrain")?;
     stage.expect_converged()?;
     page.finish()
 }

@@ -67,6 +67,7 @@ mod lock;
 mod lockout;
 mod major_upgrade;
 mod members;
+mod node_outage;
 mod patch;
 mod pitr;
 mod ports;
@@ -255,6 +256,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     slots::DRILLS,
     updates::DRILLS,
     patch::DRILLS,
+    node_outage::DRILLS,
     settings_rollback::DRILLS,
     rolling_degraded::DRILLS,
     recovery::DRILLS,

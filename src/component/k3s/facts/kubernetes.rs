@@ -47,6 +47,8 @@ pub struct KubernetesFact {
     /// The readiness of each node. Readiness is unknown for a node that has just joined and is not
     /// ready yet.
     pub nodes: Option<BTreeMap<String, Health>>,
+    /// The nodes on which no new pod is scheduled.
+    pub cordoned: Option<Vec<String>>,
     /// The nodes that announce the ingress VIP.
     pub announcers: Option<Vec<String>>,
     /// The ingress certificate, if cert-manager manages it.
@@ -58,6 +60,7 @@ impl KubernetesFact {
     /// Fills in missing fields from another server's response. All servers report the same state.
     pub(crate) fn merge(&mut self, other: &Self) {
         self.nodes = self.nodes.take().or_else(|| other.nodes.clone());
+        self.cordoned = self.cordoned.take().or_else(|| other.cordoned.clone());
         self.announcers = self.announcers.take().or_else(|| other.announcers.clone());
         self.certificate = self.certificate.or(other.certificate);
         self.snapshots = self.snapshots.or(other.snapshots);
@@ -70,6 +73,8 @@ pub(crate) fn parse_fact(body: &str) -> KubernetesFact {
     for json in json_responses(body) {
         if let Some(nodes) = select_columns(&json, ["Name", "Status", "Age", "Roles"]) {
             let node = |[name, status, age, _]: [&str; 4]| (name.to_owned(), node_health(status, age));
+            let cordoned = nodes.iter().filter(|[_, status, ..]| status.contains("SchedulingDisabled"));
+            fact.cordoned = Some(cordoned.map(|[name, ..]| (*name).to_owned()).collect());
             fact.nodes = Some(nodes.into_iter().map(node).collect());
         } else if let Some(all) =
             select_columns(&json, ["Allocated Node", "Service Name", "Service Namespace"])

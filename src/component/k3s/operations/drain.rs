@@ -1,7 +1,9 @@
-//! The scripts that evict a node's pods before a reboot, and admit pods again afterwards.
+//! The scripts that evict a node's pods before it goes down, and admit pods again afterwards.
 
 use std::time::Duration;
 
+use crate::facts::View;
+use crate::group::GroupId;
 use crate::inventory::Host;
 use crate::resource::Script;
 use crate::shell::quote;
@@ -11,16 +13,25 @@ const FUNCTIONS: &str = include_str!("drain.sh");
 /// The drain of one Kubernetes node.
 pub(crate) struct NodeDrain<'a> {
     node: &'a str,
-    /// The K3s server on which the scripts must run, because agents have no credentials for kubectl.
-    pub server: &'a str,
+    hosts: &'a [Host],
 }
 
 impl<'a> NodeDrain<'a> {
     /// Returns `None` if `node` is not a Kubernetes node, or if no other node could run its pods.
     pub(crate) fn new(hosts: &'a [Host], node: &'a Host) -> Option<Self> {
-        let server = hosts.iter().find(|host| host.has("k3s"))?;
         let has_peers = hosts.iter().any(|host| host.has("k3s_node") && host.name != node.name);
-        (node.has("k3s_node") && has_peers).then_some(Self { node: &node.name, server: &server.name })
+        (node.has("k3s_node") && has_peers).then_some(Self { node: &node.name, hosts })
+    }
+
+    /// Returns the server on which the scripts must run, because agents have no credentials for kubectl. A
+    /// healthy server is preferred. Returns `None` if Kubernetes has not been installed yet.
+    pub(crate) fn server(&self, view: &View) -> Option<&'a str> {
+        let is_down = |host: &str| !GroupId::K3S.is_member_healthy(host, None, view);
+        let servers = self.hosts.iter().filter(|host| host.has("k3s")).map(|host| &host.name);
+        let server = servers.min_by_key(|name| (is_down(name), view.unreachable.contains(name)))?;
+        let may_be_installed = GroupId::K3S.is_formed(view)
+            || self.hosts.iter().any(|host| host.has("k3s") && view.unreachable.contains(&host.name));
+        may_be_installed.then_some(server)
     }
 
     pub(crate) fn drain_script(&self, timeout: Duration) -> Script {

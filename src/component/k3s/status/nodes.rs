@@ -62,6 +62,11 @@ pub(super) fn add_to_section(cluster: &StatusContext<'_>, section: &mut StatusSe
     let is_orphaned = |name: &&String| !cluster.hosts.iter().any(|host| host.name == **name);
     let message = |name: &String| format!("{name} is not in the inventory: run `kubectl delete node {name}`");
     section.pending_actions.extend(nodes.keys().filter(is_orphaned).map(message));
+    let cordoned =
+        cluster.view.services.kubernetes.cordoned.iter().flatten().filter(|name| !is_orphaned(name));
+    section.pending_actions.extend(cordoned.map(|name| {
+        format!("{name} is cordoned: if hacluster drained it, run `hacluster node undrain {name}`")
+    }));
 }
 
 fn condition<'a>(nodes: &BTreeMap<String, Health>, hosts: impl Iterator<Item = &'a Host>) -> HealthFindings {

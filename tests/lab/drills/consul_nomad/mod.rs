@@ -24,6 +24,7 @@ const PHASES: &[&str] = &[
     "releases",
     "drift",
     "rolling_restart",
+    "node_drain",
     "rotation",
     "lose_site",
     "restore_consul",

@@ -118,6 +118,17 @@ rolling_restart() {
     eventually serves 1.1
 }
 
+node_drain() {
+    local node
+    node=$(running_nodes app-web | grep -v nas | sed 1q)
+    prints 0 "$node: draining the Nomad client" hacluster node drain "$node"
+    [[ $(running_nodes app-web) != *"$node"* ]]
+    nomad_api nodes | jq -e 'map(select(.SchedulingEligibility == "ineligible")) | length == 1'
+    hacluster node undrain "$node"
+    nomad_api nodes | jq -e 'all(.SchedulingEligibility == "eligible")'
+    eventually serves 1.1
+}
+
 rotation() {
     local consul nomad
     consul=$(lab sh node1 jq -r .management_token /etc/hacluster/consul.json)

@@ -25,15 +25,32 @@ pub(super) fn run(stage: &mut Stage) -> Result<String> {
     ensure!(on_node1(stage, BOOT_ID)? == boot_id, "node1 rebooted despite the disruption budget");
     ensure!(on_node1(stage, CORDONED_NODES)?.is_empty(), "node1 stayed cordoned after the failed drain");
 
+    expect_text(stage, 1, "node drain node1 --timeout 10s", "disruption budget")?;
+    ensure!(on_node1(stage, CORDONED_NODES)?.is_empty(), "node1 stayed cordoned after `node drain` failed");
+
     on_node1(stage, "kubectl delete pdb web")?;
     expect_text(stage, 0, &format!("{PATCH} node1"), "node1: draining")?;
     ensure!(on_node1(stage, BOOT_ID)? != boot_id, "node1 did not reboot");
     let new_pods = on_node1(stage, PODS_ON_NODE1)?;
     ensure!(!new_pods.is_empty() && new_pods != pods, "pods on node1: {pods}, then {new_pods}");
 
+    check_drain_and_undrain(stage)?;
+
     on_node1(stage, "kubectl scale deployment web --replicas 2 && kubectl cordon node2")?;
     expect_text(stage, 0, &format!("{PATCH} node2"), "node2: rebooting")?;
+    stage.expect(0, &["node", "undrain", "node2"])?;
     let cordoned = on_node1(stage, CORDONED_NODES)?;
     ensure!(cordoned.trim() == "node/node2", "cordoned nodes: {cordoned}");
     Ok(format!("{}: drained and rebooted two nodes", kubernetes::version_label(&servers)))
+}
+
+fn check_drain_and_undrain(stage: &mut Stage) -> Result {
+    expect_text(stage, 0, "node drain node1", "node1: draining the Kubernetes node")?;
+    let pods = stage.lab.sh("node1", PODS_ON_NODE1)?;
+    ensure!(pods.is_empty(), "the drained node still runs {pods}");
+    let status = stage.hacluster(&["status"])?;
+    ensure!(status.stdout.contains("hacluster node undrain node1"), "{}", status.describe());
+    stage.expect(0, &["node", "undrain", "node1"])?;
+    ensure!(stage.lab.sh("node1", CORDONED_NODES)?.is_empty(), "node1 is still cordoned");
+    Ok(())
 }

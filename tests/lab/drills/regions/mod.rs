@@ -13,7 +13,12 @@ const REGIONS: Drill = Drill {
     modifies_hosts: true,
     expected: "a switch loses no row; writes and DNS leave a lost region within 5 minutes",
     run: |stage| {
-        run(stage, &["install first_rows planned_switch fail_back region_lost fail_back region_isolated"])
+        run(
+            stage,
+            &[
+                "install first_rows planned_switch fail_back promoted_in_the_future region_lost fail_back region_isolated",
+            ],
+        )
     },
 };
 
@@ -23,7 +28,7 @@ pub const DRILLS: &[Drill] = &[
         name: "regions-operations",
         expected: "a rebuilt region never starts empty; a delay holds rows back",
         run: |stage| {
-            let routine = "local_switchovers demote_and_resume rotation delayed_replica";
+            let routine = "local_switchovers demote_and_resume rotation delayed_replica outdated_checkout";
             run(
                 stage,
                 &[&format!("install first_rows {routine} switch_with_node_down empty_eu"), "region_rebuilt"],

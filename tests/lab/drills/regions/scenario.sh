@@ -163,6 +163,13 @@ take_over() {
     measured "$1: writes and DNS $((SECONDS - started)) s after the command"
 }
 
+# Gives the primary region the epoch of a promotion by a clock that was years ahead.
+promoted_in_the_future() {
+    local config='patronictl -c /etc/patroni/config.yml'
+    lab enter "${EU[0]}" sh -c "$config edit-config --force -s promotion.epoch=4000000000"
+    eventually prints 0 'highest_seen_epoch: 4000000000' lab enter "${US[0]}" sh -c "$config show-config"
+}
+
 region_lost() {
     prints 0 'unreplicated commits are lost' eu explain faults
     cut_link
@@ -248,6 +255,17 @@ delayed_replica() {
     sed -i 's/"1h"/"5s"/' region-delayed.toml
     apply_in delayed
     eventually has_unreplicated_row delayed 1
+}
+
+# A checkout that lacks the primary region finds no primary, and must not take over.
+outdated_checkout() {
+    mkdir -p outdated
+    cp -p region-{us,delayed}.toml outdated
+    sed -i 's/"region-eu.toml", //' outdated/region-*.toml
+    sed -i 's/^initial_role .*/initial_role = "primary"/' outdated/region-us.toml
+    prints 1 'region eu has a replication slot' hacluster --file outdated/region-us.toml dr promote --confirm us
+    prints 1 'is still streaming' hacluster --file outdated/region-us.toml dr promote --fenced eu --confirm us
+    expect_roles eu us
 }
 
 switch_with_node_down() {
