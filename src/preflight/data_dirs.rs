@@ -65,10 +65,10 @@ pub(crate) fn probe_script(dirs: &[NewDataDir<'_>]) -> Option<String> {
 pub(crate) fn find_problems(host: &str, dirs: &[NewDataDir<'_>], facts: &Facts) -> Vec<String> {
     let output = probe_script(dirs).and_then(|query| facts.query_outputs.get(&query)?.present());
     let mut problems = Vec::new();
-    for line in output.map_or("", String::as_str).lines() {
-        let mut columns = line.split(' ');
-        let (fs_type, path) = (columns.next().unwrap_or_default(), columns.next().unwrap_or_default());
-        let mount_point = columns.next().unwrap_or_default();
+    for (line, NewDataDir { path, .. }) in output.map_or("", String::as_str).lines().zip(dirs) {
+        let (fs_type, rest) = line.split_once(' ').unwrap_or_default();
+        // The path can contain spaces.
+        let mount_point = rest.strip_prefix(path).unwrap_or_default().trim();
         if !mount_point.is_empty() {
             problems.push(format!(
                 "{host}: {path} would be on the wrong disk: {mount_point} is listed in /etc/fstab but is not mounted (run `mount {mount_point}`)"
@@ -95,14 +95,15 @@ mod tests {
     fn unsuitable_data_directories_are_reported() {
         let dir =
             |path, must_be_empty, has_lost_and_found| NewDataDir { path, must_be_empty, has_lost_and_found };
-        let dirs = [dir("/srv/pg", true, true), dir("/mnt/etcd", false, true), dir("/mnt/a/b", true, false)];
-        let output = "ext2/ext3 /srv/pg \ntmpfs /mnt/etcd \nbtrfs /mnt/a/b /mnt/a\n";
+        let dirs =
+            [dir("/srv/pg", true, true), dir("/mnt/etcd", false, true), dir("/mnt/a/b c", true, false)];
+        let output = "ext2/ext3 /srv/pg \ntmpfs /mnt/etcd \nbtrfs /mnt/a/b c /mnt/a\n";
         let answer = Fact::Present(output.to_owned());
         let facts =
             Facts { query_outputs: [(probe_script(&dirs).unwrap(), answer)].into(), ..Facts::default() };
         insta::assert_snapshot!(find_problems("n1", &dirs, &facts).join("\n"), @"
         n1: /mnt/etcd would be in memory (tmpfs) and lose its data on reboot: mount a disk there, or choose another directory
-        n1: /mnt/a/b would be on the wrong disk: /mnt/a is listed in /etc/fstab but is not mounted (run `mount /mnt/a`)
+        n1: /mnt/a/b c would be on the wrong disk: /mnt/a is listed in /etc/fstab but is not mounted (run `mount /mnt/a`)
         n1: /srv/pg is a mount point, but PostgreSQL requires an empty directory: use a subdirectory, such as /srv/pg/data
         ");
         assert_eq!(find_problems("n1", &[], &facts), Vec::<String>::new());
