@@ -81,6 +81,39 @@ pub enum Maintenance {
 }
 
 impl Alert {
+    fn check(&self, source: &Arc<Source>) -> Vec<Problem> {
+        let problem = |text: &Spanned<String>, message: String, help: &str| {
+            Problem::error(source, MONITORING_CODE, text.span(), message).help(help)
+        };
+        let Self { name, expr, duration, threshold, keep_firing, suppresses, .. } = self;
+        let mut problems = Vec::new();
+        for entry in suppresses.iter().filter(|entry| entry.contains(['{', '('])) {
+            if Effect::parse(entry).is_none() {
+                let message = format!("the alert {name} cannot suppress {entry:?}");
+                problems.push(problem(
+                    name,
+                    message,
+                    r#"write NAME, NAME{label="value"} or NAME on (label)"#,
+                ));
+            }
+        }
+        if let Some(query) = keep_firing
+            && !(query.get_ref().is_empty() || query.get_ref().contains("$fault"))
+        {
+            let message = format!("`keep_firing` of the alert {name} does not select from `$fault`");
+            problems.push(problem(query, message, "write, for example, `$fault and on () absent(METRIC)`"));
+        }
+        if duration::parse(duration.get_ref()).is_none() {
+            let message = format!("`for` of the alert {name} is not a duration");
+            problems.push(problem(duration, message, &format!("write {}", duration::SYNTAX)));
+        }
+        if expr.get_ref().contains("$threshold") != threshold.is_some() {
+            let message = format!("the alert {name} has only one of `threshold` and `$threshold`");
+            problems.push(problem(expr, message, "set `threshold`, and write `$threshold` in `expr`"));
+        }
+        problems
+    }
+
     /// Returns the valid entries of `suppresses`.
     pub fn effects(&self) -> Vec<Effect> {
         self.suppresses.iter().filter_map(|entry| Effect::parse(entry)).collect()
@@ -101,36 +134,7 @@ impl Monitoring {
         });
         let mut problems: Vec<Problem> = invalid_names.collect();
         problems.extend(self.dashboards.iter().filter_map(|dashboard| dashboard.check(source)));
-        for Alert { name, expr, duration, threshold, keep_firing, suppresses, .. } in &self.alerts {
-            for entry in suppresses.iter().filter(|entry| entry.contains(['{', '('])) {
-                if Effect::parse(entry).is_none() {
-                    let message = format!("the alert {name} cannot suppress {entry:?}");
-                    problems.push(problem(
-                        name,
-                        message,
-                        r#"write NAME, NAME{label="value"} or NAME on (label)"#,
-                    ));
-                }
-            }
-            if let Some(query) = keep_firing
-                && !(query.get_ref().is_empty() || query.get_ref().contains("$fault"))
-            {
-                let message = format!("`keep_firing` of the alert {name} does not select from `$fault`");
-                problems.push(problem(
-                    query,
-                    message,
-                    "write, for example, `$fault and on () absent(METRIC)`",
-                ));
-            }
-            if duration::parse(duration.get_ref()).is_none() {
-                let message = format!("`for` of the alert {name} is not a duration");
-                problems.push(problem(duration, message, &format!("write {}", duration::SYNTAX)));
-            }
-            if expr.get_ref().contains("$threshold") != threshold.is_some() {
-                let message = format!("the alert {name} has only one of `threshold` and `$threshold`");
-                problems.push(problem(expr, message, "set `threshold`, and write `$threshold` in `expr`"));
-            }
-        }
+        problems.extend(self.alerts.iter().flat_map(|alert| alert.check(source)));
         problems
     }
 }

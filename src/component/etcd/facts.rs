@@ -26,6 +26,7 @@ pub struct EtcdEndpoint {
 
 /// The state of an etcd member, as probed from its own host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct EtcdFact {
     /// Whether the data directory contains a WAL. A failed start leaves only `member/snap`.
     pub has_data: bool,

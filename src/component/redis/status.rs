@@ -42,7 +42,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     match primaries[..] {
         [(primary, standby)] => add_pair(&mut section, primary, standby),
         [] if !slow.is_empty() => {
-            section.lines.push(("Redis primary", "unknown".to_owned(), LineSeverity::Warning))
+            section.lines.push(("Redis primary", "unknown".to_owned(), LineSeverity::Warning));
         }
         [] => add_missing_primary(&mut section, [first, second]),
         _ => {

@@ -53,7 +53,7 @@ fn wait_for_blocked_session(stage: &Stage) -> Result {
     })
 }
 
-/// Rewrites the last table after pg_dump has finished, while a materialized view delays the restore.
+/// Rewrites the last table after `pg_dump` has finished, while a materialized view delays the restore.
 fn refuses_a_stale_snapshot(stage: &Stage) -> Result {
     let slow = "select pg_sleep(case current_database() when 'queue' then 0 else 15 end)::text";
     sql(stage, SOURCE, "queue", &format!("create materialized view slow as {slow}"))?;
