@@ -6,6 +6,7 @@
 
 mod alerts;
 mod aliases;
+mod data;
 mod destroy;
 mod dr;
 mod drill;
@@ -41,6 +42,7 @@ use clap_complete::Shell;
 
 pub use alerts::{AlertsArgs, AlertsCommand, SilenceArgs};
 pub use aliases::upgrade_arguments;
+pub use data::{DataAcceptArgs, DataCommand, DataRestoreArgs, StoreSelection};
 pub use destroy::DestroyArgs;
 pub use dr::{DemoteArgs, DrCommand, PromoteArgs};
 pub use drill::{DrillArgs, Fault, FaultSelection};
@@ -263,6 +265,8 @@ pub enum Command {
     K3sSnapshot(K3sSnapshotCommand),
     #[command(subcommand)]
     Redis(RedisCommand),
+    #[command(subcommand)]
+    Data(DataCommand),
     Exec(ExecArgs),
     Ssh(SshArgs),
     Psql(PsqlArgs),

@@ -2,7 +2,7 @@
 //!
 //! File contents and passwords are recorded only as HMACs, with a key that is specific to the host.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -37,6 +37,16 @@ pub struct Ledger {
     /// The git commit from which the last run that changed the cluster was started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied: Option<AppliedCommit>,
+    /// The paths of the data stores on the host, from which a plan detects abandoned data.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub stores: BTreeSet<StoreRecord>,
+}
+
+/// One path of a data store.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct StoreRecord {
+    pub name: String,
+    pub path: String,
 }
 
 /// A git commit of the inventory, and the user who applied it.
@@ -59,6 +69,8 @@ pub struct LedgerHeader {
     pub secrets: Option<String>,
     #[serde(default)]
     pub applied: Option<AppliedCommit>,
+    #[serde(default)]
+    pub stores: BTreeSet<StoreRecord>,
 }
 
 impl LedgerHeader {

@@ -160,6 +160,7 @@ fn read_only_commands_hold_no_writable_connection() {
                 name.as_str(),
                 "cmd/apply/mod.rs"
                     | "cmd/backup/tasks.rs"
+                    | "cmd/data/mod.rs"
                     | "connection/unlocked_hosts.rs"
                     | "cmd/node/remove.rs"
                     | "cmd/patch/mod.rs"

@@ -34,6 +34,7 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "reinit" | "restart" | "redis promote" => &["node2"],
         "node add" => &["node9", "192.168.15.109"],
         "import cutover" | "import abort" | "secrets get" | "secrets set" | "secrets rotate" => &["shop"],
+        "data restore" | "data accept" => &["redis"],
         "man" => &["pages"],
         "completions" => &["bash"],
         "explain" => &["faults"],

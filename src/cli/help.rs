@@ -25,7 +25,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
         ],
     ),
     ("Operate Kubernetes", &["k3s-snapshot"]),
-    ("Operate Redis", &["redis"]),
+    ("Operate Redis and other data", &["redis", "data"]),
     ("Manage nodes", &["node", "patch", "hosts", "ssh", "exec"]),
     ("Manage credentials", &["output", "secrets", "kubeconfig"]),
     ("Reference", &["explain", "graph", "render", "schema", "completions", "man"]),

@@ -108,4 +108,7 @@ pub struct RemoveArgs {
     /// Do not ask for confirmation.
     #[arg(long)]
     pub auto_approve: bool,
+    /// Remove the node even if it has the only copy of a volume or another store.
+    #[arg(long)]
+    pub allow_destroy: bool,
 }

@@ -28,7 +28,9 @@ pub struct SelectArgs {
 /// Changes that require explicit permission. A saved plan records these flags.
 #[derive(Debug, Clone, Default, Args)]
 pub struct AllowArgs {
-    /// Also delete the data of orphaned resources. This cannot be undone.
+    /// Also delete the data of orphaned resources, and run steps that lose or abandon data.
+    ///
+    /// The plan lists that data. A deletion cannot be undone.
     #[arg(long)]
     pub allow_destroy: bool,
     /// Take over an unmanaged file or PostgreSQL role.

@@ -100,9 +100,10 @@ pub struct RenderArgs {
 /// Only `explain tuning` connects to the nodes.
 #[derive(Debug, Args)]
 pub struct ExplainArgs {
-    /// `faults`, `tuning`, an error code, or a table or key of the inventory.
+    /// `faults`, `data`, `tuning`, an error code, or a table or key of the inventory.
     ///
     /// `faults` shows which failures the cluster survives, how it recovers and how long that takes.
+    /// `data` lists every data store with its nodes, copies, backup and possible loss.
     /// `tuning` shows each node's memory budget and how its PostgreSQL parameters are derived. A
     /// code such as `HAC-E035` shows the rule behind an error or warning. A table or key such as
     /// `postgres.port` shows its purpose, type and default.
@@ -122,6 +123,8 @@ pub struct ExplainArgs {
 pub enum Topic {
     /// The failures that the cluster survives.
     Faults,
+    /// The data stores and their protection.
+    Data,
     /// The derivation of the PostgreSQL parameters.
     Tuning,
     /// An error or warning code, and its description.
@@ -133,6 +136,9 @@ pub enum Topic {
 fn parse_topic(text: &str) -> Result<Topic, String> {
     if text == "faults" {
         return Ok(Topic::Faults);
+    }
+    if text == "data" {
+        return Ok(Topic::Data);
     }
     if text == "tuning" {
         return Ok(Topic::Tuning);

@@ -11,6 +11,7 @@ mod backup;
 mod bundle;
 mod completions;
 mod consent;
+mod data;
 mod destroy;
 mod dr;
 mod drift;
@@ -150,6 +151,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Rehearse(args) => rehearse::run(ui, globals, args),
         Command::K3sSnapshot(command) => k3s_snapshot::run(ui, globals, command),
         Command::Redis(command) => redis::run(ui, globals, command),
+        Command::Data(command) => data::run(ui, globals, command),
         Command::Exec(args) => exec::run(ui, globals, args),
         Command::Ssh(args) => ssh::run(ui, globals, args),
         Command::Psql(args) => psql::run(ui, globals, args),

@@ -1,7 +1,7 @@
 //! The entry point of a run: `Apply` turns a plan into a schedule and a worker, and runs them to
 //! completion.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, Mutex};
@@ -24,6 +24,7 @@ use super::step_action::StepAction;
 use super::summary::RunSummary;
 use super::worker::Worker;
 use super::worker::health_poll::group_needs;
+use crate::ledger::StoreRecord;
 use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, Planner, Selection};
 use crate::resource::{Change, Kind};
 use crate::transport::Connection;
@@ -44,6 +45,8 @@ pub struct Apply<'a> {
     pub provenance: Provenance,
     /// The flattened inventory values, which are stored in the ledgers.
     pub inventory: BTreeMap<String, String>,
+    /// The paths of each host's data stores, which are stored in its ledger.
+    pub stores: BTreeMap<String, BTreeSet<StoreRecord>>,
     /// The time limit for one step.
     pub step_timeout: Duration,
     /// The time limit for the whole run.
@@ -240,6 +243,7 @@ impl<'a> Apply<'a> {
             group_needs,
             cluster: self.cluster,
             inventory: self.inventory,
+            stores: self.stores,
             applied: self.provenance.applied_commit(),
             selection: self.selection,
             selected_hosts,

@@ -28,6 +28,8 @@ pub(super) struct Expansion<'a> {
     /// Whether another playbook creates the members of the current playbook's group, as Patroni's playbook
     /// does for keepalived's.
     pub(super) guest: bool,
+    /// The playbooks that run after the current one.
+    pub(super) dependents: Vec<ArcStr>,
     /// The index in `resources` of each id.
     index_by_id: HashMap<ArcStr, usize>,
     /// A cache of the current playbook's resource kinds, by step name and rendered table. A step without
@@ -53,6 +55,7 @@ impl<'a> Expansion<'a> {
             renderer,
             resources: Vec::new(),
             guest: false,
+            dependents: Vec::new(),
             index_by_id: HashMap::new(),
             kind_cache: HashMap::new(),
         }
@@ -184,7 +187,8 @@ impl<'a> Expansion<'a> {
     }
 
     /// Handles a duplicate id. A run-once step gains a candidate node, and a package or repository that
-    /// two playbooks require is merged. Any other duplicate is an error.
+    /// two playbooks require is merged. So is a directory that a playbook shares with one that it runs after.
+    /// Any other duplicate is an error.
     fn merge_duplicate(
         &mut self,
         instance: &StepInstance<'_>,
@@ -212,6 +216,9 @@ impl<'a> Expansion<'a> {
         if let (Kind::AptRepository(first), Kind::AptRepository(other)) = (&mut first.kind, kind)
             && first.merge(other)
         {
+            return Ok(());
+        }
+        if share_directory(first, instance, kind, &self.dependents) {
             return Ok(());
         }
         let location = &instance.step.location;
@@ -251,6 +258,25 @@ impl<'a> Expansion<'a> {
         }
         Ok(found)
     }
+}
+
+/// Returns whether `first` and `kind` are the same directory in two playbooks of which one runs after the other.
+/// The directory then belongs to the playbook that runs first.
+fn share_directory(
+    first: &mut Resource,
+    instance: &StepInstance<'_>,
+    kind: &Kind,
+    dependents: &[ArcStr],
+) -> bool {
+    if !matches!((&first.kind, kind), (Kind::Directory(one), Kind::Directory(other)) if **one == **other) {
+        return false;
+    }
+    if dependents.contains(&first.playbook) {
+        (first.playbook, first.group) = (instance.playbook.name.clone(), instance.playbook.group);
+        (first.step, first.location) = (instance.step.name.clone(), instance.step.location.clone());
+        return true;
+    }
+    instance.playbook.needs.iter().any(|name| *name == first.playbook)
 }
 
 /// Rejects a path that is not absolute and normalized, because its target would not be obvious.

@@ -3,7 +3,8 @@
 //! [`expand`] evaluates every playbook for every node that has its role. It evaluates `when` and `each`,
 //! renders the strings of each step, and returns one [`Resource`] for each managed object. `expansion`
 //! contains the iteration and the conflict checks, and `fill` renders the strings. `outputs` expands the
-//! `[[output]]` tables in the same way, and `monitoring` the metrics, probes and alerts.
+//! `[[output]]` tables in the same way, `stores` the `[[data]]` tables, and `monitoring` the metrics,
+//! probes and alerts.
 //!
 //! Expansion reads only the inventory. Resource ids, paths and the probes that [`needs`] derives from them
 //! therefore never depend on facts. Content that requires facts or secrets, such as a template, is rendered
@@ -14,8 +15,10 @@ mod fill;
 mod group;
 mod monitoring;
 mod outputs;
+mod stores;
 
 pub use outputs::{Output, expand_outputs};
+pub use stores::{Store, expand_stores};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -219,6 +222,8 @@ pub fn expand(
 ) -> Result<Vec<Resource>, Problems> {
     let mut work = expansion::Expansion::new(context, renderer);
     let hosts = context["hosts"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let stores = stores::collect(&work, playbooks, context)?;
+    work.extend_computed(&stores::variables(&stores));
     let declared = monitoring::Declared::collect(&work, playbooks, hosts)?;
     work.extend_computed(&declared);
     let mut problems = Vec::new();
@@ -228,6 +233,8 @@ pub fn expand(
         };
         work.kind_cache.clear();
         work.guest = playbook.group.is_some() && playbooks.iter().any(|other| creates_members(&other));
+        let is_dependent = |other: &&Playbook| other.needs.iter().any(|name| *name == playbook.name);
+        work.dependents = playbooks.iter().filter(is_dependent).map(|other| other.name.clone()).collect();
         for host in hosts {
             if let Err(Problems(mut more)) = work.expand_playbook(playbook, host) {
                 problems.append(&mut more);

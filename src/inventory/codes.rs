@@ -325,6 +325,15 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W233", "The only monitoring node has no heartbeat, so its own failure is not reported."),
     ("HAC-W330", "A mail receiver logs in without TLS, which Alertmanager refuses for most servers."),
     ("HAC-E239", "A playbook's `[[dashboard]]` table is invalid."),
+    ("HAC-E340", "A playbook's `[[data]]` table is invalid."),
+    (
+        "HAC-E341",
+        "Two stores own the same path on a node, so restoring or moving one would replace the data of the other.",
+    ),
+    (
+        "HAC-W342",
+        "A store has no backup. Add `[data_backup]`, or set `enabled = false` in that table to accept the risk.",
+    ),
     ("HAC-E168", "An output has an invalid name, or the same name as another output."),
 ];
 

@@ -6,6 +6,7 @@
 //! the nodes.
 
 pub(crate) mod blame;
+mod data_loss;
 pub(crate) mod describe;
 pub(crate) mod likely_causes;
 pub(crate) mod ownership;

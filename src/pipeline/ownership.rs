@@ -128,6 +128,10 @@ pub(crate) fn unmanaged_overrides(
     workspace: &Workspace,
     observed: &ObservedState,
 ) -> Vec<(usize, String, String)> {
+    let is_orphaned = |host: &str, path: &str| {
+        let mut orphans = workspace.resources.iter().filter(|other| matches!(other.kind, Kind::Gone(_)));
+        orphans.any(|orphan| orphan.host() == Some(host) && orphan.kind.manage().paths().contains(&path))
+    };
     let mut found = Vec::new();
     for (index, resource) in workspace.resources.iter().enumerate() {
         let (Kind::Unit(unit), Some(host)) = (&resource.kind, resource.host()) else { continue };
@@ -136,7 +140,7 @@ pub(crate) fn unmanaged_overrides(
         let paths = fact
             .into_iter()
             .flat_map(|fact| unit.unmanaged_overrides(fact))
-            .filter(|path| !unit.is_removal_allowed(path));
+            .filter(|path| !unit.is_removal_allowed(path) && !is_orphaned(host, path));
         found.extend(paths.map(|path| (index, host.to_owned(), path.to_owned())));
     }
     found

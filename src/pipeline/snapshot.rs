@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::time::Instant;
 
-use super::outdated_checkout;
+use super::{data_loss, outdated_checkout};
 use crate::component::dr::operations::guards;
 use crate::connection::connect;
 use crate::error::{Exit, Failure};
@@ -119,8 +119,18 @@ pub(crate) async fn take_snapshot(
         let findings = Box::pin(outdated_checkout::examine(workspace, &reading.observed, &reached.ok)).await;
         reading.effects.extend(findings.warnings);
         reading.refusals.extend(findings.refusals);
+        add_data_losses(workspace, &mut reading, options.allowed.destroy);
     }
     Ok(reading)
+}
+
+/// Lists the data that the plan abandons or destroys, and refuses the plan unless that is allowed.
+fn add_data_losses(workspace: &Workspace, reading: &mut PlanSnapshot, is_allowed: bool) {
+    let losses = data_loss::describe(workspace, &reading.observed, reading.selected_changes());
+    if !losses.is_empty() && !is_allowed {
+        reading.refusals.push(format!("{}; --allow-destroy accepts this", losses.join("; ")));
+    }
+    reading.effects.extend(losses);
 }
 
 /// Runs the preflight checks on the selected changes, and stores the refusals and remarks in `reading`.
@@ -172,7 +182,11 @@ pub(crate) async fn add_and_probe_orphans(
     destroy: bool,
     sink: &dyn EventSink,
 ) -> Result<(), Failure> {
-    let needs = workspace.add_orphans(observed, destroy)?;
+    if destroy {
+        workspace.allow_destructive_commands();
+    }
+    let mut needs = workspace.add_orphans(observed, destroy)?;
+    data_loss::add_needs(workspace, observed, &mut needs);
     let probed = probe_all(&reached.ok, &needs, sink).await;
     observed.mark_unreachable(probed.failed);
     observed.update(probed.ok, now());

@@ -13,6 +13,8 @@
 mod check;
 mod alert_effect;
 mod dashboard;
+mod data;
+mod data_order;
 mod model;
 mod monitoring;
 mod output;
@@ -22,6 +24,7 @@ mod step_aliases;
 
 pub use alert_effect::Effect;
 pub use dashboard::{DASHBOARD_CODE, Dashboard};
+pub use data::{CopyMethod, DATA_BACKUP, DATA_CODE, DataDeclaration};
 pub use model::{Diagnosis, Once, PackageList, Phase, Playbook, Step, StepKind};
 pub use monitoring::{Alert, MONITORING_CODE, Monitoring, Target};
 pub use output::OutputDeclaration;
@@ -94,6 +97,7 @@ pub fn read(files: &SourceFiles) -> Result<Vec<Playbook>, Problems> {
     problems.extend(check::check_references(&playbooks));
     problems.extend(check::check_groups(&playbooks));
     Problems::check(problems)?;
+    data_order::order_around_backups(&mut playbooks);
     Ok(playbooks)
 }
 

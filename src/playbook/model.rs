@@ -8,6 +8,7 @@ use arcstr::ArcStr;
 use serde::Deserialize;
 use toml::Spanned;
 
+use super::data::DataDeclaration;
 use super::monitoring::Monitoring;
 use super::output::OutputDeclaration;
 use crate::alias::{Aliases, Scope};
@@ -52,6 +53,7 @@ pub(super) struct Body {
     pub(super) group: Option<Spanned<GroupCommands>>,
     pub(super) diagnoses: Vec<Diagnosis>,
     pub(super) outputs: Vec<OutputDeclaration>,
+    pub(super) data: Vec<Spanned<DataDeclaration>>,
     pub(super) monitoring: Monitoring,
     pub(super) aliases: Aliases,
 }
@@ -82,6 +84,10 @@ impl Playbook {
 
     pub fn outputs(&self) -> &[OutputDeclaration] {
         &self.body.outputs
+    }
+
+    pub fn data(&self) -> &[Spanned<DataDeclaration>] {
+        &self.body.data
     }
 
     pub fn monitoring(&self) -> &Monitoring {

@@ -78,6 +78,7 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
         outputs,
         group: playbook.body.group.clone(),
         diagnoses: playbook.diagnoses().to_vec(),
+        data: playbook.data().to_vec(),
         monitoring: playbook.monitoring().clone(),
         aliases: playbook.body.aliases.clone(),
     };

@@ -11,6 +11,7 @@ use toml::Spanned;
 
 use super::check::check_steps;
 use super::dashboard::Dashboard;
+use super::data::{self, DataDeclaration};
 use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
 use super::monitoring::{Alert, Monitoring, Target};
 use super::output::RawOutput;
@@ -36,6 +37,7 @@ const REPEATED_TABLES: &[&str] = &[
     "step",
     "diagnosis",
     "output",
+    "data",
     "port",
     "validation",
     "metrics",
@@ -57,6 +59,8 @@ struct Document {
     diagnosis: Vec<Spanned<Diagnosis>>,
     #[serde(default)]
     output: Vec<RawOutput>,
+    #[serde(default)]
+    data: Vec<Spanned<DataDeclaration>>,
     #[serde(default)]
     metrics: Vec<Target>,
     #[serde(default)]
@@ -198,10 +202,12 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
     let Document { metrics, probe: probes, alert: alerts, dashboard: dashboards, .. } = document;
     let monitoring = Monitoring { metrics, probes, alerts, dashboards };
     problems.extend(monitoring.check(source));
+    problems.extend(data::check(&document.data, source));
     Problems::check(problems)?;
     let diagnoses = document.diagnosis.into_iter().map(Spanned::into_inner).collect();
     let outputs = document.output.into_iter().map(|raw| raw.declared_in(source)).collect();
-    Ok((document.playbook, Body { steps, group: document.group, diagnoses, outputs, monitoring, aliases }))
+    let Document { group, data, .. } = document;
+    Ok((document.playbook, Body { steps, group, diagnoses, outputs, data, monitoring, aliases }))
 }
 
 fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Playbook {

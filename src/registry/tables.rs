@@ -127,6 +127,7 @@ pub(crate) fn distinctive_setting(name: &str) -> Option<&'static str> {
         "coolify" => Some("realtime_version"),
         "consul" => Some("snapshot_schedule"),
         "nomad" => Some("drain_deadline"),
+        "data_backup" => Some("exclude"),
         "docker" => Some("registry_ca"),
         "dr" => Some("regions"),
         "edge" => Some("acme_server"),

@@ -71,6 +71,15 @@ fn protect_commands(line: &str) -> String {
     parts.join("`")
 }
 
+/// Describes how long before `now` the Unix time `time` was.
+pub(crate) fn describe_age(now: u64, time: u64) -> String {
+    match now.saturating_sub(time) / 3600 {
+        0 => "within the last hour".to_owned(),
+        hours @ 1..48 => format!("{hours} h ago"),
+        hours => format!("{} days ago", hours / 24),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{ActualState, Change, Fields, fields};
+use super::change::{ActualState, Change, Fields, compare, fields};
 use super::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::reading::TIMED_OUT;
@@ -32,6 +32,18 @@ pub struct Command {
     pub stdin_template: Option<String>,
     #[serde(skip)]
     pub stdin: Option<Secret>,
+    /// The data that is lost if the command runs. Such a command requires `--allow-destroy`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub destroys: Option<String>,
+    #[serde(skip)]
+    pub is_destroy_allowed: bool,
+}
+
+impl Command {
+    /// Returns the data that is lost, if the command is destructive and has to run on `host`.
+    pub fn destroyed_data(&self, host: &Facts) -> Option<&str> {
+        self.destroys.as_deref().filter(|_| self.actual_state(host, &View::default()) == ActualState::Absent)
+    }
 }
 
 /// Returns whether a read-only check succeeded on the host, or the reason why its result is
@@ -85,6 +97,13 @@ impl ResourceKind for Command {
             }
         };
         if done { ActualState::Fields(fields([("done", "yes")])) } else { ActualState::Absent }
+    }
+
+    fn diff(&self, host: &Facts, cluster: &View) -> Change {
+        match self.destroyed_data(host).filter(|_| !self.is_destroy_allowed) {
+            Some(data) => Change::Refused(format!("requires --allow-destroy, because data is lost: {data}")),
+            None => compare(self.desired_state(), self.actual_state(host, cluster)),
+        }
     }
 
     fn apply_script(&self, _change: &Change) -> Script {

@@ -11,7 +11,7 @@ use super::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, 
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::shell::{quote, words};
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Directory {
     pub path: String,

@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 
 use super::{Workspace, secrets_access};
 use crate::error::Failure;
-use crate::expand::expand;
+use crate::expand::{expand, expand_stores};
 use crate::graph::Graph;
 use crate::group::GroupId;
 use crate::inventory::host::{FormerNode, Host, former_node};
@@ -25,19 +25,18 @@ impl Workspace {
         address: Ipv4Addr,
         observed: &ObservedState,
     ) -> Result<(), Failure> {
-        let node = match observed.ledger(name).filter(|ledger| !ledger.owned.is_empty()) {
-            Some(ledger) => FormerNode {
+        let node = if let Some(ledger) = observed.ledger(name).filter(|ledger| !ledger.owned.is_empty()) {
+            FormerNode {
                 name,
                 address,
                 roles: self.recorded_roles(ledger),
                 site: recorded_site(ledger, name),
                 etcd_members: recorded_names(ledger, "etcd_member").map(str::to_owned).collect(),
-            },
-            None => {
-                let roles = self.hosts.first().map(|host| host.roles.clone()).unwrap_or_default();
-                let etcd_members = roles.contains(&"etcd").then(|| name.to_owned()).into_iter().collect();
-                FormerNode { name, address, roles, site: None, etcd_members }
             }
+        } else {
+            let roles = self.hosts.first().map(|host| host.roles.clone()).unwrap_or_default();
+            let etcd_members = roles.contains(&"etcd").then(|| name.to_owned()).into_iter().collect();
+            FormerNode { name, address, roles, site: None, etcd_members }
         };
         let mut hosts: Vec<Host> =
             self.hosts.iter().map(|host| self.without_new_members(host, observed)).collect();
@@ -46,6 +45,7 @@ impl Workspace {
         self.hosts = self.inventory.hosts();
         let context = secrets_access::template_context(&self.inventory, self.secrets.as_deref());
         self.resources = expand(&self.playbooks, &context, &self.renderer)?;
+        self.stores = expand_stores(&self.playbooks, &context, &self.renderer)?;
         self.graph = Graph::build(&self.resources, &self.playbooks)?;
         Ok(())
     }

@@ -3,6 +3,7 @@
 //! A secret is generated only if no host can have been set up with a different value. Otherwise it
 //! is reported as lost, because a new value would lock out the existing clients.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Workspace;
@@ -17,6 +18,7 @@ use crate::problem::{Problem, Problems};
 use crate::registry::config::Guest;
 use crate::report::debug_log;
 use crate::report::ui::Ui;
+use crate::resource::Kind;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsFileForm};
 
 /// Returns whether the inventory referred to `secret` when the host was last configured.
@@ -113,7 +115,11 @@ impl Workspace {
             let names = own.into_iter().chain(read.map(|(_, name)| name.clone()));
             names.map(|name| (name, resource.id.to_string())).collect()
         };
+        // Another playbook may have installed a package or created a directory first.
+        let is_exclusive =
+            |resource: &&Resource| !matches!(resource.kind, Kind::Package(_) | Kind::Directory(_));
         let mut missing: Vec<(String, String)> = self.resources.iter().flat_map(needs).collect();
+        let exclusive: BTreeSet<&str> = self.resources.iter().filter(is_exclusive).map(|r| &*r.id).collect();
         missing.retain(|(name, _)| secrets.get(name).is_none());
         let mut names: Vec<&str> = missing.iter().map(|(name, _)| name.as_str()).collect();
         names.sort_unstable();
@@ -127,7 +133,7 @@ impl Workspace {
                 // A component may have started to use a secret that was not needed before.
                 let is_new =
                     component_secrets.iter().any(|(_, read)| read == name) && !was_referenced(&ledger, name);
-                ledger.resources.contains_key(id) && !is_new
+                ledger.resources.contains_key(id) && exclusive.contains(&**id) && !is_new
             };
             if let Some((name, id)) = missing.iter().find(was_applied) {
                 return Err(self.lost_value_error(name, host, id));

@@ -24,6 +24,7 @@ pub(crate) mod preview;
 pub(crate) mod recovery_key;
 pub(crate) mod secrets_access;
 pub(crate) mod state_dir;
+mod store_checks;
 pub(crate) mod tolerance_warning;
 pub(crate) mod tolerant_load;
 pub(crate) mod user_files;
@@ -38,7 +39,7 @@ use crate::builtin::SourceFiles;
 use crate::cli::{Globals, SelectArgs};
 use crate::component::postgres::systems::SystemCompatibility;
 use crate::error::{Failure, Reason};
-use crate::expand::{Resource, expand};
+use crate::expand::{Resource, Store, expand, expand_stores};
 use crate::graph::{ComponentSummary, Graph};
 use crate::inventory::{self, Host, Inventory, InventoryDraft, VirtualRouter};
 use crate::plan::{ObservedState, Planner, Selection, Selector};
@@ -59,6 +60,8 @@ pub(crate) struct Workspace {
     pub(crate) playbooks: Vec<Playbook>,
     pub(crate) playbook_files: SourceFiles,
     pub(crate) resources: Vec<Resource>,
+    /// The declared data stores, with one entry for each node of a store.
+    pub(crate) stores: Vec<Store>,
     pub(crate) graph: Graph,
     pub(crate) renderer: Renderer,
     pub(crate) secrets: Option<Arc<Secrets>>,
@@ -124,11 +127,17 @@ impl Workspace {
             ok_or_record(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();
         user_files::attach_local_files(&mut resources, &globals.file, &inventory, &files, &renderer);
         check_pins(&inventory, &resources, &mut problems);
+        // `expand` has reported any error in the declarations.
+        let stores = expand_stores(&playbooks, &context, &renderer).unwrap_or_default();
+        if problems.is_empty() {
+            problems.extend(store_checks::errors(&inventory, &stores));
+        }
         let workspace = Self {
             graph: Graph::build(&resources, &playbooks)?,
             playbooks,
             playbook_files: files,
             resources,
+            stores,
             mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
             secrets,
             secrets_unavailable: unavailable,
@@ -173,6 +182,7 @@ impl Workspace {
             playbooks: Vec::new(),
             playbook_files: SourceFiles::new(),
             resources: Vec::new(),
+            stores: Vec::new(),
             renderer,
             secrets: None,
             mask: SecretMask::default(),
@@ -193,6 +203,7 @@ impl Workspace {
     pub(crate) fn prepare_destroy(&mut self) -> Result<(), Failure> {
         self.is_destroying = true;
         self.resources.clear();
+        self.stores.clear();
         self.graph = Graph::build(&self.resources, &self.playbooks)?;
         Ok(())
     }

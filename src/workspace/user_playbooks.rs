@@ -19,7 +19,7 @@ impl Workspace {
             problem.warning().help(help)
         };
         let warnings = self.inventory.warnings().iter().cloned().chain(unused.map(warning));
-        let warnings = warnings.chain(overrides::outdated_copies(self));
+        let warnings = warnings.chain(overrides::outdated_copies(self)).chain(self.missing_backup_warning());
         warnings.filter(|warning| !self.inventory.acknowledges(warning)).collect()
     }
 

@@ -30,6 +30,8 @@ RUNTIME = Path("/run/hacluster-apps")
 SLOTS = {"blue": "127.0.0.2", "green": "127.0.0.3"}
 # A worker has no health check, so it counts as healthy after it has run for this long.
 WORKER_MIN_SECONDS = 5
+# An image's VOLUME below these directories holds no lasting data.
+SCRATCH_DIRECTORIES = ["/run", "/tmp", "/var/cache", "/var/log", "/var/run", "/var/tmp"]
 MULTIPLIERS = {"n": 1e-9, "u": 1e-6, "m": 1e-3, "": 1.0, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "P": 1e15, "E": 1e18}
 MULTIPLIERS |= {f"{prefix}i": 1024.0**power for power, prefix in enumerate("KMGTPE", 1)}
 
@@ -80,6 +82,10 @@ def write_durably(path: Path, text: str) -> None:
     directory = os.open(path.parent, os.O_RDONLY)
     os.fsync(directory)
     os.close(directory)
+
+
+def is_empty_directory(path: Path) -> bool:
+    return path.is_dir() and all(entry.name == "lost+found" for entry in path.iterdir())
 
 
 def read_json(path: Path) -> Any:
@@ -143,6 +149,33 @@ def health_error(settings: Settings, address: str) -> str | None:
     options = ["-qfsS", "--noproxy", "*", "-m", "3", "-o", "/dev/null", "-H", f"Host: {settings['host_name']}"]
     result = run("curl", *options, url)
     return f"GET {settings['health']}: {result.stdout.strip()}" if result.returncode else None
+
+
+def inspect(kind: str, name: str) -> dict[str, Any]:
+    """Returns Docker's description of an image or container, which is empty if there is none."""
+    result = run("docker", kind, "inspect", "--", name)
+    description: dict[str, Any] = {} if result.returncode else json.loads(result.stdout)[0]
+    return description
+
+
+def image_volumes(image: str) -> set[str]:
+    return {os.path.normpath(path) for path in inspect("image", image).get("Config", {}).get("Volumes") or {}}
+
+
+def unmapped_volumes(settings: Settings) -> list[str]:
+    """Returns the paths at which the image keeps data in a volume that Docker deletes together with the container."""
+    known = {os.path.normpath(path) for path in [*settings["volumes"], *settings.get("ephemeral_volumes", [])]}
+    paths = sorted(image_volumes(settings["image"]) - known)
+    return [path for path in paths if not any(Path(path).is_relative_to(scratch) for scratch in SCRATCH_DIRECTORIES)]
+
+
+def refuse_unmapped_volumes(name: str, settings: Settings) -> None:
+    for path in unmapped_volumes(settings):
+        raise Failure(
+            f"{settings['image']} keeps data in its VOLUME {path}, which every release and restart would delete. "
+            f'Add "{path}" = "/srv/{name}/{Path(path).name}" to `volumes` of {name}, which keeps the current data, '
+            f'or set ephemeral_volumes = ["{path}"]'
+        )
 
 
 def migration_of(settings: Settings | None) -> list[Any] | None:
@@ -232,6 +265,66 @@ class App:
 
             wait_until(is_up, settings["start_timeout"])
 
+    def new_directories(self, settings: Settings) -> dict[str, Path]:
+        """Returns the directories of the node that the current release does not mount and that hold nothing yet."""
+        mounted = (self.current() or {}).get("volumes", {})
+        local = {target: Path(source) for target, source in settings["volumes"].items() if source.startswith("/")}
+        new = {os.path.normpath(target): path for target, path in local.items() if mounted.get(target) != str(path)}
+        return {target: path for target, path in new.items() if not path.exists() or is_empty_directory(path)}
+
+    def anonymous_volumes(self) -> dict[str, str]:
+        """Returns the location of each of the running container's unmapped volumes, by its path in the container."""
+        slot = self.current_slot()
+        mounts = inspect("container", self.container(slot)).get("Mounts", []) if slot else []
+        mapped = self.settings(slot)["volumes"] if slot else {}
+        volumes = (mount for mount in mounts if mount["Type"] == "volume" and mount["Destination"] not in mapped)
+        return {mount["Destination"]: mount["Source"] for mount in volumes}
+
+    @contextlib.contextmanager
+    def carry_over_volumes(self, settings: Settings, slot: str | None) -> Iterator[None]:
+        """Copies the running container's anonymous volumes into the empty directories that replace them.
+
+        That container is frozen until the release has ended, because a later write would be lost.
+        """
+        anonymous = self.anonymous_volumes()
+        copies = {
+            anonymous[target]: path for target, path in self.new_directories(settings).items() if target in anonymous
+        }
+        if not slot or not copies:
+            yield
+            return
+        self.withdraw(slot)
+        wait_until(lambda: self.open_connections(slot) == 0, settings["stop_timeout"])
+        run("docker", "pause", self.container(slot))
+        try:
+            for source, path in copies.items():
+                path.mkdir(parents=True, exist_ok=True)
+                if (result := run("cp", "--archive", "--no-target-directory", source, str(path))).returncode:
+                    raise Failure(f"cannot copy the volume of {self.name} to {path}: {result.stdout.strip()}")
+            os.sync()
+            yield
+        except Failure:
+            for path in copies.values():
+                run("find", str(path), "-mindepth", "1", "-delete")
+            with self.healthy_slots() as slots:
+                slots.append(slot)
+            raise
+        finally:
+            run("docker", "unpause", self.container(slot))
+
+    def create_volume_directories(self, settings: Settings) -> None:
+        """Creates the missing directory of an image's VOLUME with the image's files and owner, as Docker would."""
+        declared = image_volumes(settings["image"])
+        for target, path in self.new_directories(settings).items():
+            if target not in declared or path.exists():
+                continue
+            container = run("docker", "create", "--pull=never", "--", settings["image"], "true").stdout.split()[-1]
+            mounts = inspect("container", container).get("Mounts", [])
+            path.parent.mkdir(parents=True, exist_ok=True)
+            for source in (mount["Source"] for mount in mounts if mount["Destination"] == target):
+                run("cp", "--archive", "--no-target-directory", source, str(path))
+            run("docker", "rm", "--volumes", container)
+
     # The commands of playbook steps.
 
     def pull(self, image: str) -> None:
@@ -254,6 +347,11 @@ class App:
         settings = read_json(CONFIG / f"{self.name}.json")
         if not settings or settings["image"] != image:
             raise Failure(f"the migration of {self.name} was not started, because {image} is not on this node")
+        refuse_unmapped_volumes(self.name, settings)
+        # The release fills a directory that replaces an anonymous volume, so it must still be empty then.
+        pending = self.anonymous_volumes().keys() & self.new_directories(settings).keys()
+        settings["volumes"] = {to: source for to, source in settings["volumes"].items() if to not in pending}
+        self.create_volume_directories(settings)
         settings["env"] |= settings["migration_env"]
         status = run_to_completion(self.container("migrate"), settings, settings["migrate"], int(seconds))
         if status:
@@ -263,24 +361,31 @@ class App:
     def is_released(self, image: str) -> bool:
         return self.desired()["image"] == image and self.current() == self.desired()
 
+    def start_slot(self, slot: str, outcome: str) -> None:
+        """Starts a slot and waits until it is healthy. The error of a failure has its log, followed by `outcome`."""
+        started = time.time()
+        if run("systemctl", "start", self.unit(slot)).returncode:
+            run("systemctl", "stop", self.unit(slot))
+            run("systemctl", "reset-failed", self.unit(slot))
+            run("journalctl", "--sync")
+            log = run("journalctl", "-qocat", "-n12", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(slot)}")
+            raise Failure(f"{log.stdout}{self.settings(slot)['image']} did not become healthy; {outcome}")
+
     def release(self) -> None:
         settings, old = self.desired(), self.current_slot()
         new = "green" if old == "blue" else "blue"
+        refuse_unmapped_volumes(self.name, settings)
         if not old:
             self.wait_for_services(settings)
         run("systemctl", "daemon-reload")
         run("systemctl", "stop", self.unit(new))
         replaced = read_json(self.state / f"{new}.json")
         write_durably(self.state / f"{new}.json", json.dumps(settings))
-        started = time.time()
-        if run("systemctl", "start", self.unit(new)).returncode:
-            run("systemctl", "stop", self.unit(new))
-            run("systemctl", "reset-failed", self.unit(new))
-            run("journalctl", "--sync")
-            log = run("journalctl", "-qocat", "-n12", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(new)}")
-            outcome = f"{self.settings(old)['image']} keeps running" if old else "there is no earlier release"
-            raise Failure(f"{log.stdout}{settings['image']} did not become healthy; {outcome}")
-        write_durably(self.state / "current.json", json.dumps(new))
+        outcome = f"{self.settings(old)['image']} keeps running" if old else "there is no earlier release"
+        with self.carry_over_volumes(settings, old):
+            self.create_volume_directories(settings)
+            self.start_slot(new, outcome)
+            write_durably(self.state / "current.json", json.dumps(new))
         if old:
             run("systemctl", "stop", self.unit(old))
             # The previous image stays for a rollback. Docker refuses to remove an image that a container uses.
@@ -364,7 +469,8 @@ class App:
         jobs = [unit["unit"].split(".")[1].removeprefix("job-") for unit in json.loads(failed.stdout)]
         settings = self.current()
         is_healthy = settings is not None and not health_error(settings, settings["address"])
-        print(json.dumps({"image": settings and settings["image"], "is_healthy": is_healthy, "failed_jobs": jobs}))
+        report = {"image": settings and settings["image"], "is_healthy": is_healthy, "failed_jobs": jobs}
+        print(json.dumps(report | {"unmapped_volumes": unmapped_volumes(settings) if settings else []}))
 
 
 COMMANDS = ["pull", "is-migrated", "migrate", "is-released", "release", "is-healthy", "start", "route", "run-slot"]

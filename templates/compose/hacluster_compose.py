@@ -2,7 +2,16 @@
 """Managed by hacluster. Runs a Compose project, backs it up, and restores it on its standby.
 
 The two nodes of a project talk over mutual TLS. A request is one line of JSON, which an archive may follow, and the
-response is one line of JSON. A node restores an archive only if that is its newest one and came from the other node.
+response is one line of JSON, which an archive follows on request. A node restores an archive only if that is its
+newest one and came from the other node.
+
+These files in the project's state directory record its history on this node:
+  standby    the other node runs the project, and this node has made its last archive
+  takeover   the operator has accepted that the other node cannot hand over its latest changes
+  started    the project has run here; the file lists the paths that held data
+  fetched    the newest archive comes from the other node, even if this node made it, and must be restored
+  restoring  a restore has begun to delete data; the file names its archive
+  restored   the name of the other node's archive that was restored last
 """
 
 import contextlib
@@ -15,7 +24,7 @@ import ssl
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -26,6 +35,9 @@ COMMON_NAME = "hacluster compose"
 # The time that the other node has to stop the project during a planned move.
 HANDOVER_SECONDS = 60
 HEALTH_SECONDS = 240
+ARCHIVE_NAME = r"\d{8}T\d{6}Z_[a-z0-9-]+\.tar\.gz"
+# Mounts below these directories are not a project's data.
+SYSTEM_DIRECTORIES = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/log", "/var/run"]
 
 Message = dict[str, Any]
 
@@ -43,6 +55,36 @@ def run(*command: str | Path) -> str:
 
 def timestamp() -> str:
     return time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+
+
+def write_durably(path: Path, text: str) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    new = path.with_name(f"{path.name}.new")
+    new.write_text(text)
+    run("sync", new)
+    new.replace(path)
+    run("sync", path.parent)
+
+
+def is_below(path: str, directories: Iterable[str | Path]) -> bool:
+    return any(Path(path).is_relative_to(directory) for directory in directories)
+
+
+def has_contents(path: Path) -> bool:
+    return any(entry.name != "lost+found" for entry in path.iterdir()) if path.is_dir() else path.is_file()
+
+
+def inspect(kind: str, *names: str) -> list[Message]:
+    """Returns Docker's description of those objects that exist."""
+    command = ["docker", kind, "inspect", "--", *names]
+    output = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True).stdout
+    found: list[Message] = json.loads(output or "[]")
+    return found
+
+
+def is_local(volume: Message) -> bool:
+    """A volume with options, such as an NFS export, keeps its data elsewhere."""
+    return volume["Driver"] == "local" and not volume["Options"]
 
 
 def tls_context(purpose: ssl.Purpose) -> ssl.SSLContext:
@@ -69,7 +111,8 @@ class Project:
 
     def compose(self, *arguments: str, file: str | None = None) -> str:
         options = [f"--project-name={self.name}", f"--project-directory={self.directory}"]
-        return run("docker", "compose", *options, f"--file={file or self.directory / 'compose.yaml'}", *arguments)
+        files = [file] if file else [self.directory / "compose.yaml", *self.state.glob("volumes.json")]
+        return run("docker", "compose", *options, *(f"--file={name}" for name in files), *arguments)
 
     @contextlib.contextmanager
     def lock(self) -> Iterator[None]:
@@ -78,21 +121,152 @@ class Project:
             fcntl.flock(file, fcntl.LOCK_EX)
             yield
 
+    def is_locked(self) -> bool:
+        try:
+            with open(self.state / "lock") as file:
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+        return False
+
+    def has(self, marker: str) -> bool:
+        return (self.state / marker).exists()
+
+    # The project's data.
+
+    def config(self) -> Message:
+        """Returns the resolved Compose file."""
+        config: Message = json.loads(self.compose("config", "--format=json", file=str(self.directory / "compose.yaml")))
+        return config
+
+    @staticmethod
+    def writable_mounts(config: Message, kind: str) -> set[str]:
+        mounts = (mount for service in config["services"].values() for mount in service.get("volumes", []))
+        return {one["source"] for one in mounts if one["type"] == kind and "source" in one and not one.get("read_only")}
+
+    def mounted_volumes(self, config: Message) -> list[str]:
+        return [config["volumes"][key]["name"] for key in sorted(self.writable_mounts(config, "volume"))]
+
+    def own_volumes(self) -> list[str]:
+        return run("docker", "volume", "ls", "--quiet", self.label).split()
+
+    def directories(self, config: Message) -> list[str]:
+        """Returns `directories` and the relative mounts, except for those that include hacluster's own files."""
+        managed = [str(self.directory / name) for name in ("compose.yaml", ".env", "project.json")]
+        mounts = (path for path in sorted(self.writable_mounts(config, "bind")) if is_below(path, [CONFIG]))
+        relative = [path for path in mounts if not any(is_below(file, [path]) for file in managed)]
+        return [os.path.realpath(path) for path in [*self.settings["directories"], *relative]]
+
+    def data_paths(self) -> list[str]:
+        """Returns the local volumes and the directories, relative to the root directory."""
+        config = self.config()
+        volumes = inspect("volume", *{*self.own_volumes(), *self.mounted_volumes(config)})
+        paths = {volume["Mountpoint"] for volume in volumes if is_local(volume)} | set(self.directories(config))
+        return sorted(path.strip("/") for path in paths if not is_below(path, paths - {path}))
+
+    def omitted(self) -> None:
+        """Prints the writable mounts that no backup includes."""
+        config = self.config()
+        covered = [*self.directories(config), *SYSTEM_DIRECTORIES, "/var/lib/docker"]
+        mounts = self.writable_mounts(config, "bind")
+        for path in sorted(mounts):
+            if Path(path) == self.directory or not (
+                is_below(os.path.realpath(path), covered) or Path(path).is_socket()
+            ):
+                print(path)
+        for volume in inspect("volume", *self.mounted_volumes(config)):
+            if not is_local(volume) and (volume["Options"] or {}).get("type") != "tmpfs":
+                print(f"volume {volume['Name']}")
+
+    def name_anonymous_volumes(self) -> None:
+        """Replaces each anonymous volume with a named one, because `down` would abandon the anonymous volume."""
+        override: Message = {"services": {}, "volumes": {}}
+        for name, service in self.config()["services"].items():
+            if service.get("volumes_from") or service.get("deploy", {}).get("replicas", service.get("scale", 1)) > 1:
+                continue
+            images = inspect("image", service.get("image", f"{self.name}-{name}"))
+            declared = {os.path.normpath(path) for image in images for path in image["Config"].get("Volumes") or {}}
+            declared -= {entry.partition(":")[0] for entry in service.get("tmpfs", [])}
+            for mount in service.get("volumes", []):
+                is_anonymous = mount["type"] == "volume" and not mount.get("source")
+                (declared.add if is_anonymous else declared.discard)(os.path.normpath(mount["target"]))
+            for target in sorted(path for path in declared if not is_below(path, ["/run", "/tmp", "/var/run"])):
+                key = re.sub("[^A-Za-z0-9_.-]", "-", f"anonymous-{name}{target}")
+                override["volumes"][key] = {}
+                mount = {"type": "volume", "source": key, "target": target.replace("$", "$$")}
+                override["services"].setdefault(name, {"volumes": []})["volumes"].append(mount)
+                self.move_anonymous_data(name, target, key)
+        if override["volumes"]:
+            write_durably(self.state / "volumes.json", json.dumps(override))
+        else:
+            (self.state / "volumes.json").unlink(missing_ok=True)
+
+    def move_anonymous_data(self, service: str, target: str, key: str) -> None:
+        """Moves the data of an existing container's anonymous volume to the named volume."""
+        of_service = [self.label, f"--filter=label=com.docker.compose.service={service}"]
+        of_service.append("--filter=label=com.docker.compose.oneoff=False")
+        for container in inspect("container", *run("docker", "ps", "--all", "--quiet", *of_service).split()):
+            for mount in container["Mounts"]:
+                if mount["Destination"] != target or not re.fullmatch("[0-9a-f]{64}", mount.get("Name", "")):
+                    continue
+                run("docker", "stop", container["Id"])
+                labels = [f"--label=com.docker.compose.{label}" for label in (f"project={self.name}", f"volume={key}")]
+                (volume,) = inspect("volume", run("docker", "volume", "create", *labels, f"{self.name}_{key}").strip())
+                if not has_contents(Path(volume["Mountpoint"])):
+                    Path(mount["Source"]).replace(volume["Mountpoint"])
+                    Path(mount["Source"]).mkdir()
+
+    def remove_containers(self) -> None:
+        self.name_anonymous_volumes()
+        self.compose("down", "--remove-orphans")
+
+    def is_superseded(self) -> bool:
+        """Returns whether the project has run elsewhere since it last ran here."""
+        placed, started = self.directory / "placed", self.state / "started"
+        has_returned = placed.exists() and started.exists() and placed.stat().st_mtime > started.stat().st_mtime
+        return self.has("standby") or self.has("fetched") or has_returned
+
+    def record_start(self) -> None:
+        paths = [path for path in self.data_paths() if has_contents(Path("/", path))]
+        write_durably(self.state / "started", json.dumps(paths))
+
+    def has_run_here(self) -> bool:
+        has_own_archive = any(self.is_own(archive) for archive in self.archives())
+        containers = run("docker", "ps", "--all", "--quiet", self.label)
+        return self.has("started") or has_own_archive or bool(containers or self.own_volumes())
+
+    def refuse_lost_data(self) -> None:
+        """Fails if a volume or directory has disappeared since the last start, or if all are empty."""
+        if not self.has("started") or not (archives := self.archives()):
+            return
+        config, root = self.config(), json.loads(run("docker", "info", "--format=json"))["DockerRootDir"]
+        wanted = [f"{root}/volumes/{name}/_data" for name in self.mounted_volumes(config)] + self.directories(config)
+        recorded = [Path("/", path) for path in json.loads((self.state / "started").read_text())]
+        paths = [path for path in recorded if str(path) in wanted]
+        lost = [path for path in paths if not path.exists()] or ([] if any(map(has_contents, paths)) else paths)
+        if lost:
+            raise Failure(
+                f"{self.name} has lost its data in {lost[0]}. Restore it with `{self.hint('restore')} {archives[-1]}`, "
+                f"or continue without it with `{self.hint('accept')}`"
+            )
+
+    def hint(self, command: str) -> str:
+        return f"hacluster exec --on {self.settings['node']} hacluster-compose {command} {self.name}"
+
+    # Archives.
+
     def archives(self) -> list[Path]:
         """Returns the backups, oldest first. Each is named TIME_NODE.tar.gz."""
         return sorted(self.state.glob("*_*.tar.gz"))
 
-    def data_paths(self) -> list[str]:
-        """Returns the named volumes and the directories, relative to the root directory."""
-        names = run("docker", "volume", "ls", "--quiet", self.label).split()
-        volumes = json.loads(run("docker", "volume", "inspect", *names)) if names else []
-        # A volume with options, such as an NFS export, keeps its data elsewhere.
-        local = [volume["Mountpoint"] for volume in volumes if volume["Driver"] == "local" and not volume["Options"]]
-        return [path.strip("/") for path in local + self.settings["directories"]]
+    def is_own(self, archive: Path) -> bool:
+        return archive.name.endswith(f"_{self.settings['node']}.tar.gz")
 
     def pack(self, archive: Path) -> None:
+        # With --rsyncable, a repository stores the unchanged parts of successive archives only once.
+        options = ["--use-compress-program=gzip --rsyncable", "--numeric-owner", "--xattrs"]
         paths = [path for path in self.data_paths() if Path("/", path).exists()]
-        run("tar", "-czf", archive, "--numeric-owner", "--xattrs", "-C", "/", "-T", "/dev/null", "--", *paths)
+        run("tar", "-cf", archive, *options, "-C", "/", "-T", "/dev/null", "--", *paths)
 
     def keep(self, partial: Path, name: str) -> None:
         run("sync", partial)
@@ -101,119 +275,221 @@ class Project:
         for old in self.archives()[: -self.settings["retention"]]:
             old.unlink()
 
+    def keep_own_archive(self) -> Path:
+        name = f"{timestamp()}_{self.settings['node']}.tar.gz"
+        self.keep(self.state / "partial", name)
+        return self.state / name
+
+    def store_stream(self, stream: BinaryIO, name: str, size: int) -> None:
+        if not re.fullmatch(ARCHIVE_NAME, name):
+            raise Failure(f"{name!r} is not the name of an archive")
+        with open(self.state / "partial", "wb") as file:
+            while size > 0:
+                if not (chunk := stream.read(min(size, 1 << 20))):
+                    raise Failure("the archive is incomplete")
+                size -= file.write(chunk)
+        self.keep(self.state / "partial", name)
+
+    # The other node.
+
     def describe(self) -> Message:
+        newest = self.archives()[-1:]
         return {
             "is_running": bool(run("docker", "ps", "--quiet", self.label)),
             "is_active": self.settings["is_active"],
             "changed_at": (self.directory / "project.json").stat().st_mtime,
+            "has_latest_data": not self.is_superseded() and self.has_run_here(),
+            "is_busy": self.is_locked(),
+            "newest": {"archive": newest[0].name, "size": newest[0].stat().st_size} if newest else None,
         }
 
-    def query_peer(self, archive: Path | None = None) -> Message:
-        """Returns the state of the other node, and first sends it `archive`."""
+    def query_peer(self, archive: Path | None = None, fetch: bool = False) -> Message:
+        """Returns the state of the other node. It first sends `archive`, or afterwards fetches the newest archive."""
         peer, context = self.settings["peer"], tls_context(ssl.Purpose.SERVER_AUTH)
         upload = {"archive": archive.name, "size": archive.stat().st_size} if archive else {}
         plain = socket.create_connection((peer, PORT), 5)
         # A busy node must not be mistaken for one that is down.
         plain.settimeout(300 if archive else 60)
-        with context.wrap_socket(plain, server_hostname=peer) as tls:
-            tls.sendall(json.dumps({"project": self.name, **upload}).encode() + b"\n")
+        with context.wrap_socket(plain, server_hostname=peer) as tls, tls.makefile("rb") as stream:
+            tls.sendall(json.dumps({"project": self.name, "fetch": fetch, **upload}).encode() + b"\n")
             if archive:
                 with archive.open("rb") as file:
                     tls.sendfile(file)
-            response: Message = json.loads(tls.makefile().readline() or '{"error": "no response"}')
-        if "error" in response:
-            raise ConnectionError(response["error"])
+            response: Message = json.loads(stream.readline() or '{"error": "no response"}')
+            if "error" in response:
+                raise ConnectionError(response["error"])
+            if fetch:
+                self.store_stream(stream, response["newest"]["archive"], response["newest"]["size"])
         return response
 
+    def peer_state(self) -> Message | None:
+        try:
+            return self.query_peer() if self.settings["peer"] else None
+        except OSError:
+            return None
+
     def receive(self, stream: BinaryIO, name: str, size: int) -> None:
-        if self.settings["is_active"] or not re.fullmatch(r"\d{8}T\d{6}Z_[a-z0-9-]+\.tar\.gz", name):
+        if self.settings["is_active"]:
             raise Failure(f"this node is not the standby of {self.name}")
         with self.lock():
-            with open(self.state / "partial", "wb") as file:
-                while size > 0:
-                    if not (chunk := stream.read(min(size, 1 << 20))):
-                        raise Failure("the archive is incomplete")
-                    size -= file.write(chunk)
-            self.keep(self.state / "partial", name)
+            self.store_stream(stream, name, size)
 
-    def belongs_to_peer(self) -> bool:
-        """Returns whether the other node runs the project, or was made active more recently than this node."""
-        try:
-            peer = self.query_peer()
-        except OSError:
-            return False
-        return bool(peer["is_running"] or (peer["is_active"] and peer["changed_at"] > self.describe()["changed_at"]))
-
-    def wait_for_handover(self) -> None:
-        deadline = time.monotonic() + HANDOVER_SECONDS
-        while self.settings["peer"] and self.belongs_to_peer():
+    def wait_for_handover(self, is_taking_over: bool) -> Message | None:
+        """Waits until the other node has given up the project, and returns its state if it responds."""
+        deadline, has_responded = time.monotonic() + HANDOVER_SECONDS, False
+        while True:
+            peer = self.peer_state()
+            if peer:
+                has_responded = True
+                is_newer = peer["is_active"] and peer["changed_at"] > self.describe()["changed_at"]
+                if not (peer["is_running"] or is_newer or (is_taking_over and peer.get("has_latest_data"))):
+                    return peer
+                if peer.get("is_busy") and not peer["is_active"]:
+                    deadline = time.monotonic() + HANDOVER_SECONDS  # It is making its last archive.
+            elif not (has_responded and is_taking_over):
+                return None
             # After a power failure, Docker restarts the containers on its own, even if they were stopped.
-            self.compose("down", "--remove-orphans")
+            self.remove_containers()
             if time.monotonic() > deadline:
                 raise Failure(f"{self.name} is active on {self.settings['peer']}; run `hacluster apply`")
             time.sleep(2)
 
+    def fetch_newest(self, peer: Message | None) -> None:
+        """Gets the other node's newest archive, and fails if the project would start empty although it may have one."""
+        newest, archives = peer and peer.get("newest"), self.archives()
+        if newest and (not archives or newest["archive"] > archives[-1].name):
+            write_durably(self.state / "fetched", "")
+            self.query_peer(fetch=True)
+        elif not archives and self.settings["peer"] and not peer and not self.own_volumes():
+            raise Failure(
+                f"this node has no data of {self.name}, and {self.settings['peer']} may have a backup but does not "
+                f"respond. Start that node, or continue without its data with `{self.hint('accept')}`"
+            )
+
+    # Restores.
+
     def restore_if_due(self) -> None:
-        archives, restored, marker = self.archives(), self.state / "restored", self.state / "standby"
-        if not archives:
-            if marker.exists() and not run("docker", "volume", "ls", "--quiet", self.label):
-                raise Failure(f"this standby has no backup of {self.name}; to start without data, delete {marker}")
-            return
-        newest = archives[-1]
-        is_own = newest.name.endswith(f"_{self.settings['node']}.tar.gz")
-        if not is_own and not (restored.exists() and restored.read_text() == newest.name):
-            self.replace_data(newest, newest.name.partition("_")[0])
-            restored.write_text(newest.name)
-            run("sync")
+        restored = self.state / "restored"
+        if self.has("restoring"):
+            archive, time_label = json.loads((self.state / "restoring").read_text())
+            if not Path(archive).exists():
+                self.remove_containers()
+                raise Failure(f"the restore of {self.name} was interrupted. Repeat `{self.hint('restore')} {archive}`")
+            self.replace_data(Path(archive), time_label)
+        for newest in self.archives()[-1:]:
+            was_restored = restored.exists() and restored.read_text() == newest.name
+            if self.has("fetched") or not (self.is_own(newest) or was_restored):
+                self.replace_data(newest, newest.name.partition("_")[0])
 
     def replace_data(self, archive: Path, time_label: str) -> None:
-        members = set(run("tar", "-tzf", archive).splitlines())
+        members = {name.rstrip("/") for name in run("tar", "--quoting-style=literal", "-tzf", archive).splitlines()}
+        for volume in self.config().get("volumes", {}).values():
+            if volume.get("external") and any(name.endswith(f"/volumes/{volume['name']}/_data") for name in members):
+                run("docker", "volume", "create", volume["name"])
+        self.name_anonymous_volumes()
         self.compose("create", "--no-recreate")
-        paths = [path for path in self.data_paths() if f"{path}/" in members]
+        # An earlier archive may have only a part of a directory, such as an earlier entry of `directories`.
+        tops = [name for name in sorted(members) if os.path.dirname(name) not in members]
+        paths = [path for path in self.data_paths() if path in members]
+        paths += [name for name in tops if name not in paths and is_below(name, self.data_paths())]
         if members and not paths:
             raise Failure(f"{archive} contains no volume or directory of {self.name}")
-        self.compose("stop")
+        # Docker would restart a stopped container after a power failure, with partly restored data.
+        self.remove_containers()
+        if self.has("restoring"):
+            time_label = json.loads((self.state / "restoring").read_text())[1]
         # An interrupted restore must not overwrite the copy of the previous data.
         previous = self.state / f"before-{time_label}.tgz"
         if not previous.exists():
             self.pack(self.state / "partial")
+            run("sync", self.state / "partial")
             (self.state / "partial").replace(previous)
+        write_durably(self.state / "restoring", json.dumps([str(archive), time_label]))
         for path in paths:
-            if Path("/", path).exists():
+            if Path("/", path).is_dir():
                 run("find", Path("/", path), "-xdev", "-mindepth", "1", "-delete")
+            if Path("/", path).is_dir() and not Path("/", path).is_mount():
+                Path("/", path).rmdir()  # Docker creates a directory in place of a missing file.
             run("tar", "-xzf", archive, "--numeric-owner", "--xattrs", "--xattrs-include=*", "-C", "/", "--", path)
+        run("sync")
+        # A backup that came from the other node must not replace this data at the next start.
+        write_durably(self.state / "restored", "".join(newest.name for newest in self.archives()[-1:]))
+        self.mark_active()
+        (self.state / "restoring").unlink()
+        run("sync", self.state)
         print(f"restored {archive}; the previous data is in {previous}")
+
+    def mark_active(self) -> None:
+        self.record_start()
+        for marker in ("standby", "takeover", "fetched"):
+            (self.state / marker).unlink(missing_ok=True)
+
+    # The commands.
 
     def pull(self, file: str) -> None:
         self.compose("config", "--quiet", file=file)
         self.compose("pull", "--quiet", "--policy=missing", file=file)
 
     def up(self) -> None:
-        self.wait_for_handover()
+        is_taking_over = self.is_superseded() or not self.has_run_here()
+        peer = self.wait_for_handover(is_taking_over)
         with self.lock():
+            if is_taking_over and not self.has("restoring"):
+                self.fetch_newest(peer)
             self.restore_if_due()
+            self.refuse_lost_data()
+            self.name_anonymous_volumes()
+            self.mark_active()
             self.compose("up", "--detach", "--remove-orphans", "--wait", f"--wait-timeout={HEALTH_SECONDS}")
-            (self.state / "standby").unlink(missing_ok=True)
+            self.record_start()
 
-    def restore(self, archive: str) -> None:
-        """Replaces the project's data with any archive, and starts the project again."""
+    def load(self, archive: str) -> None:
+        """Replaces the project's data with any archive."""
         if not self.settings["is_active"]:
             raise Failure(f"this node is the standby of {self.name}; restore on {self.settings['peer']}")
         with self.lock():
             self.replace_data(Path(archive).resolve(), timestamp())
-            # A backup that came from the other node must not replace this data at the next start.
-            (self.state / "restored").write_text("".join(newest.name for newest in self.archives()[-1:]))
+
+    def restore(self, archive: str) -> None:
+        self.load(archive)
         self.up()
+
+    def accept(self) -> None:
+        """Lets the project start with whatever data this node has."""
+        with self.lock():
+            self.mark_active()
+        print(f"start {self.name} with `hacluster apply`")
 
     def down(self) -> None:
         with self.lock():
-            self.compose("down", "--remove-orphans")
+            if not self.has("started") and run("docker", "ps", "--all", "--quiet", self.label):
+                self.record_start()
+            self.remove_containers()
 
     def mark_standby(self) -> None:
+        """Stops the project and makes a last archive, which the other node fetches, unless that node has taken over."""
         # systemd runs `down` only for a unit that has started.
         self.down()
+        peer = self.peer_state()
         with self.lock():
-            (self.state / "standby").touch()
+            is_current = not self.is_superseded() and not self.has("restoring") and self.has_run_here()
+            if is_current and not (peer and peer.get("has_latest_data")):
+                self.refuse_lost_data()
+                self.pack(self.state / "partial")
+                self.keep_own_archive()
+            write_durably(self.state / "standby", "")
+
+    def can_hand_over(self) -> None:
+        peer = self.peer_state() or {}
+        has_last_archive = not peer.get("is_active", True) and peer.get("newest")
+        if not (peer.get("is_running") or peer.get("has_latest_data") or has_last_archive):
+            raise Failure(f"the other node of {self.name} is unreachable or has no data")
+
+    def has_copy(self) -> None:
+        has_received = any(not self.is_own(newest) for newest in self.archives()[-1:])
+        peer = {} if has_received else self.peer_state() or {}
+        if not (has_received or peer.get("newest") or peer.get("has_latest_data")):
+            raise Failure(f"no other node has a copy of {self.name}")
 
     def is_healthy(self) -> None:
         containers = [json.loads(line) for line in self.compose("ps", "--all", "--format=json").splitlines()]
@@ -229,20 +505,36 @@ class Project:
         if not self.settings["is_active"]:
             return
         with self.lock():
-            if not self.describe()["is_running"]:
+            if self.has("restoring") or not self.describe()["is_running"]:
                 raise Failure(f"{self.name} is not running, so its data may be out of date")
+            self.refuse_lost_data()
             try:
                 self.compose("stop")
+                self.name_anonymous_volumes()
                 self.pack(self.state / "partial")
             finally:
-                self.compose("start")
-            name = f"{timestamp()}_{self.settings['node']}.tar.gz"
-            self.keep(self.state / "partial", name)
+                self.compose("up", "--detach")
+            archive = self.keep_own_archive()
+            self.record_start()
         if self.settings["peer"]:
             try:
-                self.query_peer(self.state / name)
+                self.query_peer(archive)
             except OSError as error:
-                raise Failure(f"cannot send {name} to the standby {self.settings['peer']}: {error}") from None
+                raise Failure(f"cannot send {archive.name} to the standby {self.settings['peer']}: {error}") from None
+
+    def dump(self, target: str) -> None:
+        """Makes a backup, and copies its archive to `target`. An unreachable standby fails only the backup's unit."""
+        unit, earlier = f"compose-{self.name}.backup.service", self.archives()
+        with contextlib.suppress(Failure):
+            run("systemctl", "start", unit)
+        new = [archive for archive in self.archives() if archive not in earlier]
+        if not new:
+            run("journalctl", "--sync")
+            raise Failure(run("journalctl", "-qocat", "-n3", f"_SYSTEMD_UNIT={unit}") or f"{unit} made no archive")
+        try:
+            os.link(new[-1], target)
+        except OSError:
+            run("cp", new[-1], target)
 
 
 def serve() -> None:
@@ -253,6 +545,7 @@ def serve() -> None:
     if not plain.recv(1, socket.MSG_PEEK):
         return
     with tls_context(ssl.Purpose.CLIENT_AUTH).wrap_socket(plain, server_side=True) as tls, tls.makefile("rb") as stream:
+        requested = None
         try:
             request, certificate = json.loads(stream.readline(1024)), tls.getpeercert() or {}
             project = Project(request["project"])
@@ -262,13 +555,19 @@ def serve() -> None:
             if "archive" in request:
                 project.receive(stream, request["archive"], request["size"])
             response = project.describe()
+            if request.get("fetch") and response["newest"]:
+                requested = project.state / response["newest"]["archive"]
         except (Failure, OSError) as error:
             print(error)
             response = {"error": str(error)}
         tls.sendall(json.dumps(response).encode() + b"\n")
+        if requested:
+            with requested.open("rb") as file:
+                tls.sendfile(file)
 
 
-COMMANDS = ["pull", "up", "down", "mark-standby", "is-healthy", "back-up", "restore"]
+COMMANDS = ["pull", "up", "down", "mark-standby", "is-healthy", "back-up", "restore", "accept"]
+COMMANDS += ["can-hand-over", "has-copy", "omitted", "dump", "load"]
 
 if __name__ == "__main__":
     os.umask(0o077)

@@ -41,6 +41,7 @@ cloudflare = { enabled = true }
 app = { enabled = true, image = "example.org/app:1" }
 backup = { enabled = true, host = "nas" }
 backup_copy = { enabled = true }
+data_backup = { enabled = true }
 redis = { hosts = ["node1", "node2", "node3"], persistence = "1s" }
 sentinel = { enabled = true }
 dumps = { enabled = true, recipients = ["age1x"] }
@@ -236,6 +237,8 @@ const SECRET_NAMES: &[&str] = &[
     "pgcat-admin_password",
     "backup_copy-access_key",
     "backup_copy-secret_key",
+    "data_backup-cipher",
+    "data_backup-password",
     "traces-password",
     "logs-password",
     "consul-gossip_key",

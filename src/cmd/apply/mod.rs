@@ -170,6 +170,7 @@ fn build_apply<'a>(
         command: args.parent_command.clone(),
         provenance: Provenance::detect(&workspace.file),
         inventory: workspace.flat_inventory(),
+        stores: workspace.store_records(),
         step_timeout: workspace.inventory.ssh.step_timeout.length(),
         run_timeout: workspace.inventory.ssh.run_timeout.length(),
         state_dir: inventory_state_dir(&workspace.file),

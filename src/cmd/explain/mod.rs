@@ -1,6 +1,7 @@
 //! The `explain` command, which describes error codes, inventory keys and the cluster's fault
-//! tolerance and tuning. Only `explain tuning` connects to hosts.
+//! tolerance, data and tuning. Only `explain tuning` connects to hosts.
 
+mod data;
 pub(crate) mod keys;
 mod tuning;
 
@@ -31,6 +32,13 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit
         return Ok(Exit::Clean);
     }
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    if args.topic == Topic::Data {
+        // A user's playbook can also have a table of this name.
+        if workspace.inventory.declares("data") {
+            keys::explain_key_or_table(ui, globals, "data")?;
+        }
+        return data::explain_data(ui, &workspace);
+    }
     if args.topic == Topic::Tuning {
         return tuning::explain_tuning(ui, &workspace);
     }

@@ -18,10 +18,11 @@ use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::{connect, unlisted_nodes};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::{HostResults, now, probe_all};
-use crate::expand::Resource;
+use crate::expand::{Resource, Store};
 use crate::facts::Needs;
 use crate::pipeline::snapshot;
 use crate::plan::{ObservedState, Unreachable};
+use crate::playbook::CopyMethod;
 use crate::report::Reporter;
 use crate::report::sanitize::sanitize_line;
 use crate::report::ui::Ui;
@@ -75,8 +76,9 @@ async fn retire_node(ui: &Ui, workspace: &mut Workspace, args: &RemoveArgs) -> R
         workspace.add_former_node(name, address, &observed)?;
     }
     let workspace = &*workspace;
+    let abandoned = describe_abandoned_stores(&workspace.stores, name, args.allow_destroy)?;
     let confirm = |description: String| {
-        ui.print(&format!("{description}{pending}"))?;
+        ui.print(&format!("{description}{abandoned}{pending}"))?;
         if args.auto_approve {
             Ok(())
         } else {
@@ -100,6 +102,30 @@ async fn retire_node(ui: &Ui, workspace: &mut Workspace, args: &RemoveArgs) -> R
     outage.take_out(host, async |_, _| Ok(())).await?;
     outage.report(host, "stop", "stopping its services");
     outage.run_step(name, &format!("stop the services of {name}"), stop_script(&units), STOP_TIMEOUT).await
+}
+
+/// Describes the stores whose data only `node` has. Fails if there are any, unless their loss is allowed.
+pub(crate) fn describe_abandoned_stores(
+    stores: &[Store],
+    node: &str,
+    is_allowed: bool,
+) -> Result<String, Failure> {
+    let is_only_copy = |store: &&Store| {
+        store.node == node
+            && store.copy != CopyMethod::None
+            && !store.is_standby
+            && !(store.is_replicated && store.nodes.len() > 1)
+    };
+    let names = stores.iter().filter(is_only_copy).map(|store| &*store.name).collect::<Vec<_>>().join(", ");
+    match (names.is_empty(), is_allowed) {
+        (true, _) => Ok(String::new()),
+        (false, true) => Ok(format!("  abandoned data: {names}\n")),
+        (false, false) => Err(Failure::new(
+            Reason::Unsafe,
+            format!("nothing was changed: no other node has the data of {names} on {node}"),
+        )
+        .hint("move these stores to another node first, or accept that with --allow-destroy")),
+    }
 }
 
 /// Connects to all nodes. Also returns the leaving node, if it is reachable but no longer in the inventory.

@@ -9,7 +9,7 @@ use crate::plain_file::without_bom;
 use crate::sandbox::CACHE;
 
 /// The tables that require an outside service, a download from a vendor, or nested containers.
-const OMITTED_TABLES: &str = "app backup_copy cloudflare cloudflare_dns compose consul coolify dns docker dr edge \
+const OMITTED_TABLES: &str = "app backup_copy cloudflare cloudflare_dns compose consul coolify data_backup dns docker dr edge \
     gdnsd geodns grafana ingress job k3s kamal logs manifests metallb monitoring nomad packages pgcat pihole \
     proxmox receiver route route53 s3 tailscale traces wireguard";
 

@@ -17,7 +17,7 @@ use crate::connection::connect;
 use crate::error::{Exit, Failure};
 use crate::exec::{EventSink, HostResults};
 use crate::expand::{Resource, needs};
-use crate::facts::{Facts, Health, Needs};
+use crate::facts::{Facts, Health, Needs, View};
 use crate::inventory::Host;
 use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::ObservedState;
@@ -175,6 +175,13 @@ pub(super) fn build_status(workspace: &Workspace, observed: &ObservedState) -> C
     for section in SECTIONS {
         status.add(section(&cluster));
     }
+    status.add(super::data::status::section(&workspace.stores, facts, view.now));
+    add_node_findings(&mut status, view, facts);
+    status
+}
+
+/// Adds the problems of the nodes' services and disks, and the checks that timed out.
+fn add_node_findings(status: &mut ClusterStatus, view: &View, facts: &BTreeMap<String, Facts>) {
     // An unreachable host is reported once. Its services are skipped, because their state is
     // unknown.
     let mut found = HealthFindings::default();
@@ -190,7 +197,6 @@ pub(super) fn build_status(workspace: &Workspace, observed: &ObservedState) -> C
     status
         .unknown
         .extend(slow.map(|(host, group)| format!("the health check of {group} on {host} timed out")));
-    status
 }
 
 /// Returns the host and the name of each group member and unit whose health check timed out.

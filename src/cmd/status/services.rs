@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::reachability::endpoint;
+use crate::cmd::data;
 use crate::component::k3s::manifest::Manifest;
-use crate::expand::Resource;
+use crate::expand::{Resource, Store};
 use crate::facts::{Fact, Facts, Health, Needs};
 use crate::plan::ObservedState;
 use crate::reading::is_timeout;
@@ -96,6 +97,9 @@ pub(crate) fn add_status_needs(
     for (.., manifest) in manifests(workspace).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host)) {
         manifest.add_needs(needs);
     }
+    let is_trusted =
+        |store: &Store| workspace.resources.iter().filter(|r| r.playbook == store.playbook).all(trusted);
+    data::status::add_needs(&workspace.stores, host, is_trusted, needs);
     if let Some(host) = workspace.hosts.iter().find(|known| known.name == host) {
         sections::add_status_needs(&workspace.inventory, host, needs);
         endpoint::add_needs(&workspace.inventory, host, needs);

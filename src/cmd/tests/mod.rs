@@ -6,6 +6,7 @@
 //! difference, and wraps the hosts with `fake_probers` to pass them to a command.
 
 mod allowed;
+mod data_loss;
 mod drift;
 mod hostile;
 mod plan;

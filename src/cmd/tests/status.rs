@@ -125,6 +125,7 @@ fn healthy_cluster_is_reported_as_healthy() {
     etcd quorum     3 of 3 alive: tolerates 1 more failure
     Patroni leader  n1
     VIP             10.0.0.200 on n1
+    no backup       postgres
     action needed   n2: keepalived.service has a pending reload
 
     cold: healthy.

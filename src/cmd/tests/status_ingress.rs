@@ -101,6 +101,7 @@ fn healthy_cluster_shows_nodes_vip_and_certificate() {
     K3s nodes       4 of 4 ready
     ingress VIP     10.0.0.100 on n2
     ingress cert    valid until 2027-02-19
+    no backup       kubernetes-volumes
 
     web: healthy.
     ");
@@ -134,6 +135,7 @@ fn nodes_that_are_not_ready_are_named() {
     K3s nodes       1 of 4 ready, 1 unknown
     ingress VIP     10.0.0.100 on an unknown node
     ingress cert    valid until 2027-02-19
+    no backup       kubernetes-volumes
     action needed   n9 is not in the inventory: run `kubectl delete node n9`
 
     web: unhealthy
@@ -166,6 +168,7 @@ fn missing_facts_are_reported_as_unknown() {
     K3s nodes       2 of 4 ready, 2 unknown
     ingress VIP     10.0.0.100 on an unknown node
     ingress cert    valid until 2027-02-19
+    no backup       kubernetes-volumes
 
     ! n2 is unreachable
         no answer

@@ -57,6 +57,7 @@ fn unreachable_host_is_healthy_if_a_peer_reports_so() {
     etcd quorum     3 of 3 alive: tolerates 1 more failure
     Patroni leader  n1 (reported by n2)
     VIP             10.0.0.200 on n1 (reported by n2)
+    no backup       postgres
 
     ! n1 is unreachable
         no route
@@ -83,6 +84,7 @@ fn host_without_a_peer_report_is_unknown() {
     etcd quorum     2 of 3 alive, 1 unknown: one more failure may stop writes
     Patroni leader  n1 (according to etcd only)
     VIP             10.0.0.200 on an unknown node
+    no backup       postgres
 
     ! n1 is unreachable
         no route
@@ -110,6 +112,7 @@ fn leader_that_peers_cannot_reach_is_unhealthy() {
     etcd quorum     2 of 3 alive: one more failure stops writes
     Patroni leader  n1 8 s ago: not responding, but its leader lock has not expired yet
     VIP             10.0.0.200 on no node (reported by n2)
+    no backup       postgres
     down            postgres, vip.database
 
     ! n1 is unreachable

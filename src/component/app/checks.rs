@@ -26,8 +26,11 @@ const NOT_ON_NOMAD: &[&str] = &[
     "quota",
     "network_policy",
     "cluster_env",
+    "volume_backup",
+    "ephemeral_volumes",
 ];
-const DOCKER_ONLY: &[&str] = &["hosts", "node_port", "path", "registry_username"];
+const DOCKER_ONLY: &[&str] =
+    &["hosts", "node_port", "path", "registry_username", "volume_backup", "ephemeral_volumes"];
 
 /// Requires `[k3s]` with `[ingress]`, or `[docker]`.
 pub(crate) fn missing_runtime(inventory: &Inventory) -> Vec<Problem> {

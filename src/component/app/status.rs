@@ -16,6 +16,9 @@ struct NodeReport {
     image: Option<String>,
     is_healthy: bool,
     failed_jobs: Vec<String>,
+    /// The volumes of the image whose data the next start deletes.
+    #[serde(default)]
+    unmapped_volumes: Vec<String>,
 }
 
 fn report_query(app: &DockerApp<'_>) -> String {
@@ -56,6 +59,9 @@ fn add_app(section: &mut StatusSection, name: &str, reports: &BTreeMap<&str, Opt
             format!("the last run of the job {job} failed on {host}; see `hacluster logs app-{name}`")
         });
         section.findings.problems.extend(failures);
+        section.findings.problems.extend(report.unmapped_volumes.iter().map(|path| {
+            format!("the next restart of {name} on {host} deletes its data in {path}; add that path to `volumes` or `ephemeral_volumes`")
+        }));
     }
     if by_image.len() > 1 {
         section.findings.problems.push(format!("the nodes run different images of the application {name}"));
@@ -83,6 +89,7 @@ mod tests {
             image: Some(image.to_owned()),
             is_healthy,
             failed_jobs: Vec::new(),
+            unmapped_volumes: Vec::new(),
         };
         let reports = ["a", "b"].into_iter().zip(nodes.map(|node| node.map(report))).collect();
         let mut section = StatusSection::default();

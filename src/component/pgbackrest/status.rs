@@ -16,11 +16,11 @@ use super::instance::Instance;
 use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
+use crate::report::text::describe_age;
 
 /// Ends before the probe's own timeout, which would discard the problems that the script has already printed.
 const STATUS_COMMAND: &str =
     "[ ! -x /etc/pgbackrest/tell ] || timeout 9 /etc/pgbackrest/tell || echo incomplete";
-const HOUR: u64 = 3600;
 
 pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if host.has("backup") {
@@ -138,14 +138,6 @@ fn push_value(section: &mut StatusSection, list: &'static str, value: Value) {
     let all = section.values.entry(list).or_insert_with(|| Value::Array(Vec::new()));
     if let Some(all) = all.as_array_mut() {
         all.push(value);
-    }
-}
-
-fn describe_age(now: u64, time: u64) -> String {
-    match now.saturating_sub(time) / HOUR {
-        0 => "within the last hour".to_owned(),
-        hours @ 1..48 => format!("{hours} h ago"),
-        hours => format!("{} days ago", hours / 24),
     }
 }
 

@@ -207,6 +207,7 @@ pub(super) fn offline_apply(model: &TestModel, observed: ObservedState, state_di
         command: None,
         provenance: crate::exec::Provenance::default(),
         inventory: BTreeMap::new(),
+        stores: BTreeMap::new(),
         step_timeout: Duration::from_secs(20),
         run_timeout: Duration::from_mins(1),
         state_dir,

@@ -62,7 +62,9 @@ impl Worker<'_> {
             }
             if is_converged {
                 ledger.inventory.clone_from(&self.inventory);
+                ledger.stores.clear();
             }
+            ledger.stores.extend(self.stores.get(host).into_iter().flatten().cloned());
         });
         self.store_ledgers(ledgers).await;
     }

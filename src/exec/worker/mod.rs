@@ -48,7 +48,7 @@ use super::step_action::StepAction;
 use super::summary::{RunSummary, now};
 use super::upload::Upload;
 use crate::facts::{Needs, View};
-use crate::ledger::AppliedCommit;
+use crate::ledger::{AppliedCommit, StoreRecord};
 use crate::plan::{Assessment, ObservedState, Planner, Selection};
 use crate::redact::redact_value;
 use crate::resource::{BundleFile, Change, FieldChange, is_sensitive_field};
@@ -69,6 +69,7 @@ pub(super) struct Worker<'a> {
     pub group_needs: BTreeMap<String, Needs>,
     pub cluster: String,
     pub inventory: BTreeMap<String, String>,
+    pub stores: BTreeMap<String, BTreeSet<StoreRecord>>,
     pub applied: Option<AppliedCommit>,
     pub selection: Selection,
     /// The hosts that have selected changes, or `None` if the whole plan is selected.

@@ -477,6 +477,7 @@ impl<'a> Apply<'a> {
             command: None,
             provenance: self.provenance.clone(),
             inventory: self.inventory.clone(),
+            stores: self.stores.clone(),
             step_timeout: self.step_timeout,
             run_timeout: self.run_timeout,
             state_dir: self.state_dir.clone(),

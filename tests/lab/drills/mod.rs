@@ -31,6 +31,7 @@ mod confirmation;
 mod consul_nomad;
 mod partition;
 mod data_disk;
+mod data_stores;
 mod database;
 mod database_options;
 mod databases;
@@ -210,6 +211,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     regions::DRILLS,
     rehearsal::DRILLS,
     backup_copies::DRILLS,
+    data_stores::DRILLS,
     vendor_repository::DRILLS,
     geodns::DRILLS,
     three_sites::DRILLS,

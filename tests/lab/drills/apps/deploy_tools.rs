@@ -71,7 +71,8 @@ pub(super) fn check_compose(stage: &mut Stage) -> Result {
     stage
         .workdir
         .write("cluster.toml", &text.replace(&placement("node1", "node2"), &placement("node2", "node1")))?;
-    stage.expect(0, &["apply", "--auto-approve", "--on", "node2", "--target", "compose"])?;
+    stage
+        .expect(0, &["apply", "--auto-approve", "--on", "node2", "--target", "compose", "--allow-destroy"])?;
     check_wiki_data(stage)?;
     check_coolify_on_standby(stage)?;
     stage.lab.control(&["boot", "node1"])?;

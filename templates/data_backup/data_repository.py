@@ -1,0 +1,169 @@
+"""Managed by hacluster. The restic repository of one data store.
+
+restic keeps a snapshot even if it could not read every file. A snapshot therefore counts as a backup only after it has
+received the tag `complete`.
+"""
+
+import contextlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+CACHE = Path("/var/cache/hacluster-data")
+COMPLETE = "complete"
+# restic retries an unreachable server for a quarter of an hour.
+QUERY_SECONDS = 40
+LOCK_SECONDS = 3600
+# restic's exit status for a snapshot that lacks files.
+INCOMPLETE = 3
+ALWAYS_KEPT = 3
+
+
+class Failure(Exception):
+    """An error that is reported without a traceback."""
+
+
+class IncompleteSnapshot(Failure):
+    """restic could not read some files."""
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    id: str
+    node: str
+    time: int
+    is_complete: bool
+
+    @classmethod
+    def parse(cls, record: dict[str, Any]) -> "Snapshot":
+        taken_at = datetime.fromisoformat(re.sub(r"\.\d+", "", record["time"]))
+        is_complete = COMPLETE in (record.get("tags") or [])
+        return cls(record["short_id"], record["hostname"], int(taken_at.timestamp()), is_complete)
+
+
+@contextlib.contextmanager
+def in_memory_file(text: str) -> Iterator[int]:
+    """Yields a descriptor with `text`, which keeps a secret out of arguments and environments."""
+    with open(os.memfd_create("secret"), "w") as file:
+        file.write(text)
+        file.flush()
+        yield file.fileno()
+
+
+class Repository:
+    def __init__(self, settings: dict[str, Any]) -> None:
+        self.settings = settings
+
+    def ssh_key(self) -> Path:
+        """Returns the key of the PostgreSQL backups if this node has one, because that key is authorized already."""
+        return next(key for key in map(Path, self.settings["ssh_keys"]) if key.exists())
+
+    def url(self) -> str:
+        url: str = self.settings["url"]
+        encoded = "".join(f"%{byte:02X}" for byte in self.settings.get("password", "").encode())
+        return url.replace("://", f"://restic:{encoded}@", 1) if encoded else url
+
+    def options(self) -> list[str]:
+        options = [f"--cache-dir={CACHE / 'restic'}", *self.settings["options"]]
+        if "ssh" in self.settings:
+            ssh = ["ssh", "-i", str(self.ssh_key()), *self.settings["ssh"], "-s", "sftp"]
+            options += ["-o", f"sftp.command={shlex.join(ssh)}"]
+        return options
+
+    def run_once(self, arguments: list[str], timeout: int | None, stdout: int) -> str:
+        texts = [self.url(), self.settings["cipher"], self.settings.get("credentials", "")]
+        with contextlib.ExitStack() as stack:
+            descriptors = [stack.enter_context(in_memory_file(text)) for text in texts]
+            url, cipher, credentials = (f"/proc/self/fd/{descriptor}" for descriptor in descriptors)
+            try:
+                result = subprocess.run(
+                    ["restic", f"--repository-file={url}", f"--password-file={cipher}", *self.options(), *arguments],
+                    env={"PATH": os.defpath, "AWS_SHARED_CREDENTIALS_FILE": credentials, "TMPDIR": "/var/tmp"},
+                    stdin=subprocess.DEVNULL,
+                    stdout=stdout,
+                    stderr=subprocess.PIPE,
+                    pass_fds=descriptors,
+                    timeout=timeout,
+                    text=True,
+                    errors="replace",
+                )
+            except subprocess.TimeoutExpired as expired:
+                last_line = (expired.stderr or b"").decode(errors="replace").strip().rpartition("\n")[2]
+                raise Failure(f"the repository did not respond within {timeout} s. {last_line}".strip()) from None
+        if result.returncode:
+            message = "\n".join(result.stderr.strip().splitlines()[-6:]) or f"restic exited with {result.returncode}"
+            raise (IncompleteSnapshot if result.returncode == INCOMPLETE else Failure)(message)
+        return result.stdout or ""
+
+    def query(self, *arguments: str) -> str:
+        return self.run_once(["--no-lock", *arguments], QUERY_SECONDS, subprocess.PIPE)
+
+    def run(self, *arguments: str, lock_seconds: int = LOCK_SECONDS, stdout: int = subprocess.PIPE) -> str:
+        """Runs a long command, and waits while another node has locked the repository."""
+        deadline = time.monotonic() + lock_seconds
+        while True:
+            try:
+                return self.run_once(list(arguments), None, stdout)
+            except Failure as failure:
+                if not re.search("already locked|lock was created", str(failure)) or time.monotonic() > deadline:
+                    raise
+            # This removes only the locks of processes that have ended.
+            self.run_once(["unlock"], QUERY_SECONDS, subprocess.PIPE)
+            time.sleep(5)
+
+    def open_or_create(self) -> None:
+        """Creates the repository unless it exists. restic refuses to overwrite one that it cannot decrypt."""
+        try:
+            self.query("cat", "config")
+        except Failure as failure:
+            try:
+                self.run_once(["init"], QUERY_SECONDS, subprocess.PIPE)
+            except Failure as second:
+                message = str(failure if "already" in str(second) else second)
+                if "ssh" in self.settings:
+                    message += f"\nThe SFTP account must accept this key: {Path(f'{self.ssh_key()}.pub').read_text()}"
+                raise Failure(f"cannot open the repository: {message.strip()}") from None
+
+    def snapshots(self) -> list[Snapshot]:
+        """Returns all snapshots, oldest first."""
+        records = json.loads(self.query("snapshots", "--json")) or []
+        return sorted(map(Snapshot.parse, records), key=lambda snapshot: snapshot.time)
+
+    def backups(self) -> list[Snapshot]:
+        return [snapshot for snapshot in self.snapshots() if snapshot.is_complete]
+
+    def take_snapshot(self, node: str, paths: list[Path], excluded: str, lock_seconds: int = LOCK_SECONDS) -> str:
+        arguments = ["backup", "--json", "--quiet", f"--host={node}", f"--exclude={excluded}", "--", *map(str, paths)]
+        summary = json.loads(self.run(*arguments, lock_seconds=lock_seconds).splitlines()[-1])
+        return str(summary["snapshot_id"])
+
+    def mark_complete(self, snapshot_id: str) -> None:
+        self.run("tag", f"--add={COMPLETE}", snapshot_id)
+
+    def expire(self, node: str, nodes: set[str], days: int) -> None:
+        """Applies the retention to the backups of `nodes`, and deletes the incomplete snapshots of `node`."""
+        incomplete = [one.id for one in self.snapshots() if one.node == node and not one.is_complete]
+        if incomplete:
+            self.run("forget", *incomplete)
+        policy = [f"--keep-within={days}d", f"--keep-last={ALWAYS_KEPT}", "--group-by="]
+        self.run("forget", "--prune", f"--tag={COMPLETE}", *policy, *(f"--host={name}" for name in nodes))
+
+    def size_of(self, snapshot: Snapshot) -> int:
+        return int(json.loads(self.run("stats", "--json", snapshot.id).splitlines()[-1])["total_size"])
+
+    def extract(self, snapshot: Snapshot, path: Path, target: Path) -> Path:
+        """Restores `path` below the directory `target`, and returns its location there."""
+        pattern = re.sub(r"([*?\[\\])", r"\\\1", str(path))
+        self.run("restore", "--verify", f"--target={target}", f"--include={pattern}", snapshot.id)
+        extracted = target / path.relative_to("/")
+        if not os.path.lexists(extracted):
+            raise Failure(f"the backup {snapshot.id} does not contain {path}")
+        return extracted

@@ -1,0 +1,416 @@
+#!/usr/bin/python3 -B
+"""Managed by hacluster. Guards, backs up, tests and restores one data store on this node.
+
+The state file has the key `paths` once this node is known to continue the store's history. A new disk lacks that key,
+so the guard then queries the repository. The key `restoring` exists from the first change of a restore to its last.
+"""
+
+import contextlib
+import fcntl
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from data_paths import WORK_PREFIX, clear, has_data, move_contents, remove, work_path
+from data_repository import CACHE, Failure, IncompleteSnapshot, Repository, Snapshot
+
+CONFIG = Path("/etc/hacluster/data")
+STATE = Path("/var/lib/hacluster-data")
+RUNTIME = Path("/run/hacluster-data")
+# The exit status with which a `dump` command leaves the backup to another node.
+NOT_THIS_NODE = 75
+LIVE_ATTEMPTS = 3
+# The time that a stopped service may wait for another node's lock on the repository.
+STOPPED_LOCK_SECONDS = 30
+SPARE_BYTES = 1 << 30
+DAY = 86400
+
+
+def run(*command: str, **environment: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        command,
+        env=os.environ | environment,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        errors="replace",
+    )
+
+
+def checked(result: subprocess.CompletedProcess[str]) -> str:
+    if result.returncode:
+        output = (result.stdout + result.stderr).strip().splitlines()[-8:]
+        raise Failure("\n".join(output) or f"`{result.args[-1]}` exited with {result.returncode}")
+    return result.stdout
+
+
+def unit_property(unit: str, name: str) -> str:
+    return run("systemctl", "show", "--value", f"--property={name}", unit).stdout.strip()
+
+
+def format_time(seconds: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(seconds))
+
+
+def is_overdue(last_run: float, schedule: str) -> bool:
+    """Returns whether the first scheduled run after `last_run` is more than a day late."""
+    output = run("systemd-analyze", "calendar", f"--base-time=@{int(last_run)}", schedule, LC_ALL="C").stdout
+    times = re.findall(r"(?:Next elapse|\(in UTC\)): \w+ (\d.*)", output)
+    return bool(times) and int(checked(run("date", "-d", times[-1], "+%s"))) + DAY < time.time()
+
+
+class Store:
+    """One store on this node. Each name in COMMANDS is a method."""
+
+    def __init__(self, settings_file: Path) -> None:
+        self.settings: dict[str, Any] = json.loads(settings_file.read_bytes())
+        self.name: str = self.settings["name"]
+        self.node: str = self.settings["node"]
+        self.repository = Repository(self.settings["repository"])
+        self.paths: dict[str, Path] = {path: Path(path).resolve() for path in self.settings["paths"]}
+        self.work: Path = CACHE / "stores" / self.name
+        self.state_file = STATE / f"{self.name}.json"
+        self.selector = self.name if self.settings["is_replicated"] else f"{self.name} --on {self.node}"
+
+    # The state on this node.
+
+    def state(self) -> dict[str, Any]:
+        state: dict[str, Any] = json.loads(self.state_file.read_text() or "{}") if self.state_file.exists() else {}
+        return state
+
+    def record(self, **changes: Any) -> None:
+        """Updates the state durably. A value of None removes its key."""
+        with self.lock("state"), tempfile.NamedTemporaryFile("w", dir=STATE, delete=False) as file:
+            json.dump({key: value for key, value in (self.state() | changes).items() if value is not None}, file)
+            file.flush()
+            os.fsync(file.fileno())
+            os.replace(file.name, self.state_file)
+        checked(run("sync", str(STATE)))
+
+    def record_paths(self, **changes: Any) -> None:
+        """Records that this node has the store's current data, and the inode of each path that holds some."""
+        inodes = {name: path.stat().st_ino for name, path in self.paths.items() if has_data(path)}
+        self.record(paths=inodes, known_backup=None, **changes)
+
+    @contextlib.contextmanager
+    def lock(self, purpose: str = "operation") -> Iterator[None]:
+        RUNTIME.mkdir(exist_ok=True)
+        with open(RUNTIME / f"{self.name}.{purpose}.lock", "w") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            yield
+
+    def run_hook(self, name: str, directory: Path | None = None) -> subprocess.CompletedProcess[str]:
+        return run("sh", "-ec", self.settings[name], DATA_DIR=str(directory or ""))
+
+    def fresh_directory(self, name: str) -> Path:
+        remove(self.work / name)
+        (self.work / name).mkdir(parents=True)
+        return self.work / name
+
+    # The guard.
+
+    def own_backups(self) -> list[Snapshot]:
+        """Returns the backups of this node's data. A node without any succeeds the nodes that have left the store."""
+        backups, nodes = self.repository.backups(), self.settings["nodes"]
+        if self.settings["is_replicated"] or len(nodes) == 1:
+            return backups
+        return [one for one in backups if one.node == self.node] or [one for one in backups if one.node not in nodes]
+
+    def has_lost_data(self, inodes: dict[str, int]) -> bool:
+        """Returns whether all data is gone, or a path has been replaced by an empty one."""
+        known = [(path, inodes[name]) for name, path in self.paths.items() if name in inodes]
+        empty = [(path, inode) for path, inode in known if not has_data(path)]
+        is_replaced = any(not path.exists() or path.stat().st_ino != inode for path, inode in empty)
+        return is_replaced or (bool(empty) and not any(map(has_data, self.paths.values())))
+
+    def require_finished_restore(self) -> None:
+        if restoring := self.state().get("restoring"):
+            raise Failure(
+                f"the restore of {self.name} on {self.node} was interrupted, so its data is incomplete. "
+                f"Finish it with `hacluster data restore {self.selector} --backup {restoring['backup']}`"
+            )
+
+    def require_no_backup(self) -> None:
+        """Fails if the repository has a backup, which this node's data does not continue."""
+        if "known_backup" not in self.state():
+            self.record(known_backup=max((one.time for one in self.own_backups()), default=None))
+        if taken_at := self.state().get("known_backup"):
+            raise Failure(
+                f"{self.name} has a backup from {format_time(taken_at)}, but {self.node} has lost that data. "
+                f"Restore it with `hacluster data restore {self.selector}`, "
+                f"or continue without it with `hacluster data accept {self.selector}`"
+            )
+
+    def is_current(self) -> bool:
+        state = self.state()
+        return "paths" in state and not self.has_lost_data(state["paths"])
+
+    def has_copy(self) -> bool:
+        return bool(self.settings["has_copy"]) and self.run_hook("has_copy").returncode == 0
+
+    def guard(self) -> None:
+        """Fails if the service must not start. The repository is queried only if the data is in doubt."""
+        self.require_finished_restore()
+        if not self.is_current():
+            if self.has_copy():
+                return
+            self.require_no_backup()
+        with contextlib.suppress(OSError):  # A full disk must not keep the service from starting.
+            self.record_paths()
+
+    def accept(self) -> None:
+        with self.lock():
+            self.require_finished_restore()
+            self.record_paths()
+
+    # Backups.
+
+    def stop_units(self) -> None:
+        units = [unit.replace("@.", "@*.") for unit in self.settings["units"]]
+        checked(run("systemctl", "stop", *(unit for unit in units if "*" in unit or self.is_loaded(unit))))
+
+    @staticmethod
+    def is_loaded(unit: str) -> bool:
+        return unit_property(unit, "LoadState") == "loaded"
+
+    def running_units(self) -> list[str]:
+        units = (unit for unit in self.settings["units"] if "@." not in unit)
+        return [unit for unit in units if unit_property(unit, "ActiveState") in ("active", "activating", "reloading")]
+
+    def resume(self) -> None:
+        """Starts the units that a backup has stopped. systemd also runs this after a backup was killed."""
+        stopped = RUNTIME / f"{self.name}.stopped"
+        if stopped.exists():
+            checked(run("systemctl", "start", *stopped.read_text().split()))
+            stopped.unlink()
+
+    def snapshot(self, sources: dict[str, Path], **options: int) -> str:
+        """Takes a snapshot with a manifest, which maps each declared path to its location in the snapshot."""
+        sources = {name: path for name, path in sources.items() if path.is_dir() or path.is_file()}
+        manifest = self.work / "manifest.json"
+        manifest.write_text(json.dumps({name: str(path) for name, path in sources.items()}))
+        return self.repository.take_snapshot(self.node, [manifest, *sources.values()], f"{WORK_PREFIX}.*", **options)
+
+    def snapshot_live(self) -> str:
+        for _ in range(LIVE_ATTEMPTS - 1):
+            with contextlib.suppress(IncompleteSnapshot):  # A file can vanish while it is being read.
+                return self.snapshot(self.paths)
+        return self.snapshot(self.paths)
+
+    def snapshot_stopped(self) -> str:
+        """Uploads the data while the service runs, so that it stops only for the changes since then."""
+        if not (running := self.running_units()):
+            return self.snapshot(self.paths)
+        with contextlib.suppress(IncompleteSnapshot):
+            self.snapshot(self.paths)
+        (RUNTIME / f"{self.name}.stopped").write_text(" ".join(running))
+        try:
+            self.stop_units()
+            return self.snapshot(self.paths, lock_seconds=STOPPED_LOCK_SECONDS)
+        finally:
+            self.resume()
+
+    def take_backup(self) -> str | None:
+        """Returns the ID of a new snapshot, or None if another node takes it."""
+        if self.settings["copy"] != "dump":
+            self.repository.open_or_create()
+            return self.snapshot_stopped() if self.settings["copy"] == "stop" else self.snapshot_live()
+        directory = self.fresh_directory("dump")
+        try:
+            dumped = self.run_hook("dump", directory)
+            if dumped.returncode == NOT_THIS_NODE:
+                return None
+            checked(dumped)
+            if not has_data(directory):
+                raise Failure(f"the `dump` command of {self.name} wrote nothing to $DATA_DIR")
+            self.repository.open_or_create()
+            return self.snapshot({"dump": directory})
+        finally:
+            remove(directory)
+
+    def back_up(self) -> None:
+        with self.lock():
+            self.require_finished_restore()
+            if not self.is_current() and not self.has_copy():
+                self.repository.open_or_create()
+                self.require_no_backup()
+            self.record_paths()
+            self.work.mkdir(parents=True, exist_ok=True)
+            started = int(time.time())
+            if not (snapshot_id := self.take_backup()):
+                self.record(last_run=started)
+                return
+            self.repository.mark_complete(snapshot_id)
+            self.record(last_run=started, last_backup=started)
+            nodes = {one.node for one in self.own_backups()}
+            self.repository.expire(self.node, nodes | {self.node}, self.settings["retention_days"])
+            print(f"backed up {self.name}")
+
+    # Restores.
+
+    def find_backup(self, backup_id: str) -> Snapshot:
+        is_latest = backup_id == "latest"
+        found = self.own_backups() if is_latest else [one for one in self.repository.backups() if one.id == backup_id]
+        if not found:
+            raise Failure(f"{self.name} has no backup" + (f" of {self.node}" if is_latest else f" {backup_id}"))
+        return found[-1]
+
+    def sources_in(self, backup: Snapshot) -> dict[str, Path]:
+        """Returns the location in `backup` of each of the store's paths, or of its dump."""
+        manifest = json.loads(self.repository.query("dump", backup.id, str(self.work / "manifest.json")))
+        wanted = ["dump"] if self.settings["copy"] == "dump" else list(self.paths)
+        # A store with one path may have been moved to another.
+        if len(manifest) == len(wanted) == 1 and ("dump" in manifest) == ("dump" in wanted):
+            manifest = dict(zip(wanted, manifest.values(), strict=True))
+        sources = {name: Path(manifest[name]) for name in wanted if name in manifest}
+        if manifest and not sources:
+            raise Failure(f"the backup {backup.id} contains {', '.join(manifest)}, but not {', '.join(wanted)}")
+        return sources
+
+    def test(self) -> None:
+        """Checks the repository, restores the latest backup to a temporary directory, and verifies the files."""
+        with self.lock():
+            self.repository.run("check")
+            backup, directory = self.find_backup("latest"), self.fresh_directory("test")
+            size = self.repository.size_of(backup)
+            try:
+                if size + SPARE_BYTES < shutil.disk_usage(directory).free:
+                    for source in self.sources_in(backup).values():
+                        extracted = self.repository.extract(backup, source, directory)
+                        if self.settings["verify"]:
+                            checked(self.run_hook("verify", extracted))
+                elif self.settings["verify"]:
+                    raise Failure(f"{CACHE} lacks the space to restore {size >> 20} MiB")
+                else:
+                    self.repository.run("dump", backup.id, "/", stdout=subprocess.DEVNULL)
+            finally:
+                remove(directory)
+            self.record(last_test=int(time.time()))
+            print(f"restored and verified the backup {backup.id} of {self.name}: {size >> 20} MiB")
+
+    def staging_directory(self, name: str) -> Path:
+        return self.work / "restore" if name == "dump" else work_path(self.paths[name], "restore")
+
+    def fetch(self, backup_id: str) -> None:
+        """Downloads and verifies a backup beside the current data. This changes nothing that the service uses."""
+        with self.lock():
+            backup, staged = self.find_backup(backup_id), {}
+            self.record(staged=None)
+            for name, source in self.sources_in(backup).items():
+                directory = self.staging_directory(name)
+                remove(directory)
+                checked(run("install", "-d", "-m", "0700", str(directory)))
+                try:
+                    staged[name] = str(self.repository.extract(backup, source, directory))
+                    if self.settings["verify"]:
+                        checked(self.run_hook("verify", Path(staged[name])))
+                except Failure:
+                    remove(directory)
+                    raise
+            self.record(staged={"backup": backup.id, "time": backup.time, "paths": staged})
+
+    def stop(self) -> None:
+        """Begins the restore. From here on, the guard refuses to start the service."""
+        with self.lock():
+            state, label = self.state(), time.strftime("before-%Y%m%dT%H%M%SZ", time.gmtime())
+            restoring = state.get("restoring") or {"label": label, "moved": [], "units": self.running_units()}
+            self.record(restoring=restoring | {"backup": state["staged"]["backup"]})
+            self.stop_units()
+            if self.settings["stop"]:
+                checked(self.run_hook("stop"))
+
+    def replace(self) -> None:
+        """Sets the current data aside, and puts the fetched data in its place."""
+        with self.lock():
+            staged, restoring = self.state()["staged"]["paths"], self.state()["restoring"]
+            for name, path in self.paths.items():
+                if name not in staged:
+                    continue
+                kept = work_path(path, restoring["label"])
+                if name in restoring["moved"]:
+                    clear(path)  # It holds only a part of the interrupted restore.
+                elif has_data(path):
+                    move_contents(path, kept)
+                os.sync()
+                restoring["moved"].append(name)
+                self.record(restoring=restoring)
+                if kept.exists():
+                    print(f"{self.node} keeps the previous data in {kept}")
+                move_contents(Path(staged[name]), path)
+            if "dump" in staged:
+                print(checked(self.run_hook("load", Path(staged["dump"]))), end="")
+            os.sync()
+            last_backup = max(self.state().get("last_backup", 0), self.state()["staged"]["time"])
+            self.record_paths(last_backup=last_backup, restoring=None, staged=None, units_to_start=restoring["units"])
+            for name in staged:
+                remove(self.staging_directory(name))
+
+    def start(self) -> None:
+        """Starts the units that were running before the restore."""
+        if units := self.state().get("units_to_start"):
+            run("systemctl", "reset-failed", *units)
+            checked(run("systemctl", "start", *units))
+        self.record(units_to_start=None)
+
+    # Queries.
+
+    def backups(self) -> None:
+        backups = self.repository.backups()
+        latest = self.own_backups()[-1:]
+        print(json.dumps([asdict(one) | {"is_latest": one in latest} for one in backups]))
+
+    def has_run(self) -> None:
+        is_running = unit_property(f"hacluster-data-backup@{self.name}.service", "ActiveState") == "activating"
+        if not is_running and "last_run" not in self.state():
+            raise Failure(f"{self.name} has not been backed up on this node")
+
+    def report(self) -> None:
+        state, refusal = self.state(), None
+        try:
+            self.require_finished_restore()
+            if "known_backup" in state and not self.has_copy():
+                self.require_no_backup()
+        except Failure as failure:
+            refusal = str(failure)
+        report: dict[str, Any] = {"refusal": refusal}
+        for task, schedule in (("backup", self.settings["schedule"]), ("test", self.settings["test_schedule"])):
+            unit, last = f"hacluster-data-{task}@{self.name}", state.get(f"last_{task}")
+            timer = Path(f"/etc/systemd/system/{unit}.timer")
+            since = last or (timer.stat().st_mtime if timer.exists() else time.time())
+            has_failed = unit_property(f"{unit}.service", "ActiveState") == "failed"
+            report[task] = {"time": last, "has_failed": has_failed, "is_overdue": is_overdue(since, schedule)}
+        print(json.dumps(report))
+
+
+COMMANDS = ["guard", "accept", "back-up", "resume", "test", "fetch", "stop", "replace", "start"]
+COMMANDS += ["backups", "has-run", "report"]
+
+
+def main(arguments: list[str]) -> str | None:
+    if len(arguments) < 2 or arguments[0] not in [*COMMANDS, "init"]:
+        return f"usage: hacluster-data {'|'.join(COMMANDS)} STORE"
+    os.umask(0o077)
+    os.chdir("/")
+    try:
+        if arguments[0] == "init":
+            Store(Path(arguments[1])).repository.open_or_create()
+        elif (settings_file := CONFIG / f"{arguments[1]}.json").exists():
+            getattr(Store(settings_file), arguments[0].replace("-", "_"))(*arguments[2:])
+        else:
+            return f"the backups of {arguments[1]} are not set up on this node; run `hacluster apply`"
+    except (Failure, OSError) as failure:
+        return str(failure)
+    return None
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,48 @@
+//! Drills of the declared data stores: each writes a marker, wipes the node, applies, and requires the marker back.
+
+use crate::bucket::S3Server;
+use crate::command::Result;
+use crate::lab::{repository_root, seconds};
+use crate::runner::{Drill, Tier};
+use crate::stage::{Stage, StartState};
+
+pub const DRILLS: &[Drill] = &[
+    Drill {
+        name: "data-files",
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Fresh,
+        modifies_hosts: true,
+        expected: "Redis and a playbook's files return after a wipe, from every type of repository; an interrupted restore never starts",
+        run: files,
+    },
+    Drill {
+        name: "data-containers",
+        cases: &[],
+        tier: Tier::Pods,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
+        expected: "the volumes of an application and of a Compose project survive a release, a reboot, a move and a wipe",
+        run: containers,
+    },
+];
+
+fn files(stage: &mut Stage) -> Result<String> {
+    run_scenario(stage, "files.sh")
+}
+
+fn containers(stage: &mut Stage) -> Result<String> {
+    stage.lab.run(seconds(600), &["packages", "docker.io", "docker-cli", "docker-compose"])?;
+    run_scenario(stage, "containers.sh")
+}
+
+fn run_scenario(stage: &mut Stage, name: &str) -> Result<String> {
+    // This fills the cache, which the scenario cannot do from the lab's network.
+    stage.lab.run(seconds(600), &["packages", "restic"])?;
+    let _server = S3Server::start(stage)?;
+    S3Server::create_bucket(stage, "backups")?;
+    let dir = repository_root().join("tests/lab");
+    let script = format!("PATH='{0}':$PATH bash '{0}/drills/data_stores/{name}'", dir.display());
+    let output = stage.workdir.shell(&stage.lab, seconds(2400), &script)?.run()?.ok()?;
+    Ok(output.stdout.lines().last().unwrap_or_default().to_owned())
+}
