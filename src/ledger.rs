@@ -47,6 +47,8 @@ pub struct Ledger {
 pub struct StoreRecord {
     pub name: String,
     pub path: String,
+    /// Whether the other nodes of the store have the same data.
+    pub is_replicated: bool,
 }
 
 /// A git commit of the inventory, and the user who applied it.

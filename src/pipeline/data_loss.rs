@@ -19,7 +19,11 @@ impl Workspace {
     pub(crate) fn store_records(&self) -> BTreeMap<String, BTreeSet<StoreRecord>> {
         let mut records: BTreeMap<String, BTreeSet<StoreRecord>> = BTreeMap::new();
         for store in self.stores.iter().filter(|store| store.copy != CopyMethod::None && !store.is_standby) {
-            let record = |path: &String| StoreRecord { name: store.name.clone(), path: path.clone() };
+            let record = |path: &String| StoreRecord {
+                name: store.name.clone(),
+                path: path.clone(),
+                is_replicated: store.is_replicated,
+            };
             records.entry(store.node.clone()).or_default().extend(store.paths.iter().map(record));
         }
         records
@@ -45,7 +49,7 @@ fn undeclared_paths(workspace: &Workspace, observed: &ObservedState) -> Vec<(Str
         .collect();
     let is_continued = |node: &str, record: &StoreRecord| {
         let is_replica = |store: &Store| {
-            store.is_replicated && store.name == record.name && recorded.contains(&(&store.node, record))
+            record.is_replicated && store.name == record.name && recorded.contains(&(&store.node, record))
         };
         let mut holders = workspace.stores.iter().filter(|store| store.contains(&record.path));
         holders.any(|store| store.node == node || is_replica(store))
@@ -82,7 +86,7 @@ pub(super) fn describe<'a>(
         Some(Fact::Unreadable(_)) | None => true,
     };
     let abandoned = undeclared_paths(workspace, observed).into_iter().filter(has_contents).map(|(node, record)| {
-        let StoreRecord { name, path } = record;
+        let StoreRecord { name, path, .. } = record;
         format!("the data of {name} in {path} on {node} is abandoned: it stays on the disk, unused and without new backups")
     });
     let destroyed = changes.filter_map(|change| {

@@ -144,8 +144,10 @@ class Store:
         if "known_backup" not in self.state():
             self.record(known_backup=max((one.time for one in self.own_backups()), default=None))
         if taken_at := self.state().get("known_backup"):
+            has_files = "paths" not in self.state() and any(map(has_data, self.paths.values()))
+            fault = "has files of unknown origin" if has_files else "has lost that data"
             raise Failure(
-                f"{self.name} has a backup from {format_time(taken_at)}, but {self.node} has lost that data. "
+                f"{self.name} has a backup from {format_time(taken_at)}, but {self.node} {fault}. "
                 f"Restore it with `hacluster data restore {self.selector}`, "
                 f"or continue without it with `hacluster data accept {self.selector}`"
             )

@@ -14,11 +14,12 @@ const GUARD_FAILS: (&str, &str) = ("checks", "NONCE item 0\n\nNONCE done 1");
 /// Plans with a pending change, for nodes whose ledgers record /srv/old with `entries` in it.
 async fn plan(project: &TestProject, entries: &str, destroy: bool) -> PlanSnapshot {
     let mut workspace = project.workspace();
+    let is_replicated = workspace.stores.iter().any(|store| store.is_replicated);
     let hosts = ["n1", "n2"].map(|name| {
         let sections = converged_sections(&workspace, name);
         let (text, salt) = sections.last().unwrap().1.split_once('\n').unwrap();
         let mut ledger: Ledger = serde_json::from_str(text).unwrap();
-        ledger.stores.insert(StoreRecord { name: "files".into(), path: "/srv/old".into() });
+        ledger.stores.insert(StoreRecord { name: "files".into(), path: "/srv/old".into(), is_replicated });
         let ledger = format!("{}\n{salt}", serde_json::to_string(&ledger).unwrap());
         let entries = format!("NONCE item 0\n{entries}\nNONCE done 0");
         (name, fake_host_with(&sections, &[("ledger", &ledger), ("entries", &entries), GUARD_FAILS]))

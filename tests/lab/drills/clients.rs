@@ -180,7 +180,7 @@ fn check_redis(stage: &mut Stage) -> Result<String> {
     enable_sentinel(stage)?;
     let cache = "persistence = \"cache\"";
     stage.workdir.edit("persistence = \"1s\"", &format!("{cache}\nparameters = {{ maxclients = 500 }}"))?;
-    stage.expect(0, &APPLY)?;
+    stage.expect(0, &["apply", "--auto-approve", "--allow-destroy"])?;
     ensure_max_clients(stage, 500)?;
     stage.workdir.edit("\nparameters = { maxclients = 500 }", "")?;
     let plan = stage.expect(0, &["plan"])?.stdout;

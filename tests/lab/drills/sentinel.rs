@@ -123,8 +123,10 @@ fn apply_edit_under_load(
     to: &str,
 ) -> Result<f64> {
     stage.workdir.edit(from, to)?;
+    // Turning persistence off abandons the AOF.
+    let apply = ["apply", "--auto-approve", "--allow-destroy"];
     let gap = std::thread::scope(|scope| {
-        let applied = scope.spawn(|| stage.workdir.hacluster(&stage.lab, seconds(180), &APPLY).run());
+        let applied = scope.spawn(|| stage.workdir.hacluster(&stage.lab, seconds(180), &apply).run());
         let mut gap = client.write_for(seconds(1))?;
         while !applied.is_finished() {
             gap = gap.max(client.write_for(seconds(1))?);

@@ -92,7 +92,7 @@ fn empty_primary(stage: &mut Stage) -> Result<String> {
 
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     stage.workdir.edit("persistence = \"1s\"", CACHE)?;
-    stage.expect(0, &APPLY)?;
+    stage.expect(0, &["apply", "--auto-approve", "--allow-destroy"])?;
     stage.lab.sh(wait_for_keys(stage, 3)?, CRASH)?;
     wait_for_keys(stage, 3)?;
     power_cut(stage)?;

@@ -91,7 +91,7 @@ change_without_restart() {
 
 remove_grafana() {
     sed -i '/^\[grafana\]/,$d' cluster.toml
-    apply
+    hacluster apply --auto-approve --no-diff --allow-destroy
     lab sh node1 '! systemctl is-active grafana-server && ! find /etc/apt -name "hacluster-grafana*" | grep .'
 }
 
