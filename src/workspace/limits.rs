@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::exec::Parallelism;
 use crate::inventory::{Inventory, nearest};
-use crate::playbook::Playbook;
+use crate::playbook::{DATA_BACKUP, Playbook};
 use crate::problem::Problem;
 
 /// The built-in limit on the number of hosts that are changed at once. No step refers to it.
@@ -16,6 +16,8 @@ pub(crate) fn parallelism(inventory: &Inventory, flag: Option<u32>) -> Paralleli
     let number = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
     let hosts = flag.or_else(|| inventory.limits.get(HOSTS_LIMIT).copied()).map(number);
     let named = inventory.limits.iter().map(|(name, limit)| (name.clone(), number(*limit)));
+    // Unlike `serial`, a limit does not require that the quorums can spare the node.
+    let named = [(DATA_BACKUP.to_owned(), 1)].into_iter().chain(named);
     Parallelism { hosts: hosts.unwrap_or(Parallelism::default().hosts), named: named.collect() }
 }
 
@@ -58,7 +60,7 @@ mod tests {
         assert_eq!(hosts("[limits]\nhosts = 3\n", None), 3);
         assert_eq!(hosts("[limits]\nhosts = 3\n", Some(5)), 5);
         let named = parallelism(&inventory_with("[limits]\npackages = 2\n"), None).named;
-        assert_eq!(named, [("packages".to_owned(), 2)].into());
+        assert_eq!(named, [("data_backup".to_owned(), 1), ("packages".to_owned(), 2)].into());
     }
 
     #[test]

@@ -43,6 +43,15 @@ backups_added() {
     hacluster drift-check
 }
 
+# Sentinel cannot spare another node, which must not keep the backups from being changed.
+one_node_down() {
+    lab kill node3
+    echo 'retention_days = 7' >>data.toml
+    prints 4 'data_backup: 4 changed' apply
+    lab boot node3
+    eventually apply
+}
+
 one_node_wiped() {
     wipe node1
     follow 'data restore notes' apply
@@ -198,7 +207,7 @@ sftp_repository() {
     on nas 'test -s /srv/backups/postgres/data/notes/config && ! grep -rq fourth /srv/backups'
 }
 
-(($#)) || set -- install backups_added one_node_wiped all_nodes_wiped running_redis_restored data_disk_lost interrupted_restore \
+(($#)) || set -- install backups_added one_node_down one_node_wiped all_nodes_wiped running_redis_restored data_disk_lost interrupted_restore \
     moved_store changed_passphrase backup_host offsite_copy sftp_repository
 run_phases "$@"
 echo "passed: $*"
