@@ -81,9 +81,13 @@ exec_host() {
     local cgroup more=() version=1
     cgroup=$(cgroup_of "$1")
     if carries_containers "$1"; then
-        version=0
         mapfile -t more < <(carrier_options "$1")
-        enter_legacy_cgroups "$1"
+        if has_unified_cgroups; then
+            delegate_to_host "$1"
+        else
+            version=0
+            enter_legacy_cgroups "$1"
+        fi
     fi
     cd /
     close_inherited
