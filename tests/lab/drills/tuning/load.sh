@@ -31,7 +31,12 @@ load_server() {
     for job in "${jobs[@]}"; do wait "$job"; done
 }
 
-used_mib() { awk '/^total_(rss|shmem) / { sum += $2 } END { print int(sum / 1048576) }' /sys/fs/cgroup/memory/memory.stat; }
+used_mib() {
+    local counters='anon|shmem' file=/sys/fs/cgroup/memory.stat
+    # The names differ in cgroup v1.
+    [[ -e $file ]] || counters='total_rss|total_shmem' file=/sys/fs/cgroup/memory/memory.stat
+    awk -v counters="^($counters)\$" '$1 ~ counters { sum += $2 } END { print int(sum / 1048576) }' "$file"
+}
 
 withheld=$(grep -oP 'system-reserved=memory=\K\d+' /etc/rancher/k3s/config.yaml)
 for_pods=$((4096 - withheld))
