@@ -65,7 +65,10 @@ fn layer_of_path(name: &str) -> &str {
 /// The layers of product and registry files, by file or directory name. Unlisted files belong to the
 /// `resource` layer.
 const COMPONENT_LAYERS: [(&str, &[&str]); 7] = [
-    ("inventory", &["checks", "config", "defaults", "port_map", "service_parameters", "tables"]),
+    (
+        "inventory",
+        &["checks", "config", "connections", "defaults", "port_map", "service_parameters", "tables"],
+    ),
     ("facts", &["facts", "services", "services_view", "peers", "rest"]),
     ("lint", &["lint", "linters"]),
     ("group", &["group", "groups", "restart_sequence", "pending_setting"]),

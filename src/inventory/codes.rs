@@ -174,6 +174,10 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W266", "`vip.edge` has no effect without [edge]."),
     ("HAC-W267", "The edge runs on a single node, so every URL is down while that node is."),
     ("HAC-W064", "A firewall rule is redundant because the port is already open."),
+    (
+        "HAC-W350",
+        "`postgres.allow`, `firewall.ssh_from` or `[[firewall.restrict]]` blocks a connection between two of the cluster's components.",
+    ),
     ("HAC-W240", "One failure domain holds half or more of the votes, so no quorum remains if it fails."),
     ("HAC-W241", "One failure domain holds both a PostgreSQL node and the only backup repository."),
     (

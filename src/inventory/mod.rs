@@ -23,6 +23,7 @@ mod catalog;
 mod codes;
 pub(crate) mod component;
 mod condition;
+pub(crate) mod connection;
 mod context;
 mod declaration;
 pub(crate) mod drift;

@@ -25,6 +25,8 @@ pub enum AllowedClients {
 pub(crate) enum Number {
     /// A port number that the inventory cannot change.
     Fixed(u16),
+    /// A fixed port that is used only if the playbook's setting has this value.
+    FixedIf(u16, &'static str, &'static str),
     /// The SSH port, which can differ between nodes.
     Ssh,
     /// The port is set by this inventory key. The function returns `None` if the port is disabled.
@@ -85,7 +87,7 @@ impl PortRule {
     /// Returns the inventory key that sets the port.
     pub fn key(&self) -> Option<&'static str> {
         match self.number {
-            Number::Fixed(_) | Number::Application => None,
+            Number::Fixed(_) | Number::FixedIf(..) | Number::Application => None,
             Number::Ssh => Some("ssh.port"),
             Number::Key(key, _) | Number::Member(key, _) | Number::Setting(key) => Some(key),
         }

@@ -44,6 +44,7 @@ fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
     let port = |number: u16, service: String| {
         let path = match row.number {
             Number::Ssh => format!("{}.port", host.path),
+            Number::FixedIf(_, path, _) => path.to_owned(),
             _ => row.key().unwrap_or_else(|| tables.catalog.role_owner(row.on)).to_owned(),
         };
         let settable = row.key().is_some();
@@ -67,10 +68,16 @@ fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
             };
             members.map(|(at, member)| port(member_port(of(tables), at), service(&member.name))).collect()
         }
-        Number::Fixed(_) | Number::Key(..) | Number::Setting(_) => {
+        Number::FixedIf(_, path, value) if !has_value(tables, path, value) => Vec::new(),
+        Number::Fixed(_) | Number::FixedIf(..) | Number::Key(..) | Number::Setting(_) => {
             tables.number(row).map(|number| port(number, row.service.to_owned())).into_iter().collect()
         }
     }
+}
+
+fn has_value(tables: &Tables, path: &str, value: &str) -> bool {
+    let (table, key) = path.split_once('.').unwrap_or_default();
+    tables.enabled_tables(table).iter().any(|table| table.text(key) == value)
 }
 
 /// Returns the networks that may connect to each port, by the name of the port's rule. The list is empty for

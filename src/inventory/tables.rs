@@ -155,7 +155,7 @@ impl Tables {
     /// node's first member.
     pub fn number(&self, row: &PortRule) -> Option<u16> {
         match row.number {
-            Number::Fixed(number) => Some(number),
+            Number::Fixed(number) | Number::FixedIf(number, ..) => Some(number),
             Number::Ssh => Some(self.ssh.port),
             Number::Application => None,
             Number::Key(_, of) => of(self),

@@ -22,7 +22,7 @@ use crate::inventory::check::{
     acknowledged, addresses, cluster, components, firewall, jump, limits, names, ports, references, sites,
     ssh_host, timing, tls, unused_keys, vip,
 };
-use crate::inventory::check::{external_secrets, failure_domains};
+use crate::inventory::check::{connections, external_secrets, failure_domains};
 use crate::inventory::memory::invalid_reservations;
 use crate::problem::Problem;
 
@@ -76,6 +76,7 @@ const RULES: &[Rule] = &[
     etcd::etcd_layout,
     etcd::too_many_members,
     k3s::even_k3s_servers,
+    k3s::agents_without_server,
     k3s::duplicate_registries,
     patroni::candidates::no_failover_candidate,
     references::unknown_nodes,
@@ -101,6 +102,7 @@ const RULES: &[Rule] = &[
     firewall::redundant_rules,
     firewall::empty_host_lists,
     firewall::ineffective_restrictions,
+    connections::blocked,
     tls::competing_parameters,
     docker::overlapping_subnet,
     dr::region_list,

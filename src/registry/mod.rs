@@ -7,6 +7,7 @@
 //! | `tables`, `defaults`, `config` | the inventory tables and their defaults | the `Table` trait |
 //! | `checks` | the inventory rules | function pointers |
 //! | `port_map` | the listening ports | `PortRule` values |
+//! | `connections` | the connections between components | `Connection` values |
 //! | `linters` | the linters of configuration files | the `Lint` enum |
 //! | `services` | the probes of one host | `ServiceNeeds` and `ServiceFacts` |
 //! | `services_view` | the state of the whole cluster | `ServicesView` |
@@ -30,6 +31,7 @@ pub(crate) mod kinds;
 pub mod linters;
 pub(crate) mod planning;
 pub(crate) mod port_map;
+pub(crate) mod connections;
 pub mod tables;
 pub(crate) mod checks;
 pub(crate) mod config;

@@ -4,7 +4,7 @@
 //! port scan.
 
 use crate::inventory::port_map::AllowedClients::{Clients, Lan, Operators, Pods, Role};
-use crate::inventory::port_map::Number::{Application, Fixed, Key, Member, Setting, Ssh};
+use crate::inventory::port_map::Number::{Application, Fixed, FixedIf, Key, Member, Setting, Ssh};
 use crate::inventory::port_map::{AllowedClients, PortRule, row};
 
 const ETCD: AllowedClients = Role("etcd");
@@ -51,9 +51,10 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
     row("docker-apps", "applications", "docker", "tcp")
         .at(Application)
         .open(&[Role("edge"), Role("docker")], "the edge forwards requests; nodes agree on who runs a job"),
-    row("kubernetes", "the Kubernetes API", "k3s", "tcp")
-        .at(Key("k3s.port", |t| Some(t.k3s.port)))
-        .open(&[K3S_NODE, Operators, Pods], "API access for nodes, operators and pods"),
+    row("kubernetes", "the Kubernetes API", "k3s", "tcp").at(Key("k3s.port", |t| Some(t.k3s.port))).open(
+        &[K3S_NODE, Role("monitoring"), Operators, Pods],
+        "API access for nodes, probes, operators and pods",
+    ),
     row("k3s-etcd-clients", "K3s's etcd", "k3s", "tcp")
         .at(Fixed(2379))
         .open(&[K3S], "datastore access for K3s servers"),
@@ -92,6 +93,9 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
     row("metrics-gateway", "metrics gateway", "metrics_gateway", "tcp")
         .at(Setting("monitoring.gateway_port"))
         .open(&[Role("monitoring")], "Prometheus scrapes all metrics of the node with a client certificate"),
+    row("local", "Alloy", "base", "tcp")
+        .at(FixedIf(9431, "logs.store", "loki"))
+        .open(&[], "listens on 127.0.0.1, if `logs.store` is \"loki\""),
     local("node exporter", "metrics_gateway", 19100),
     local("Redis exporter", "metrics_gateway", 19121),
     local("PgBouncer exporter", "metrics_gateway", 19127),

@@ -16,6 +16,17 @@ pub(crate) fn even_k3s_servers(inventory: &Inventory) -> Vec<Problem> {
     vec![inventory.problem("HAC-W044", "k3s", message).warning().help(help)]
 }
 
+pub(crate) fn agents_without_server(inventory: &Inventory) -> Vec<Problem> {
+    let hosts = inventory.hosts();
+    let has_no_server = inventory.k3s.enabled.on() && !hosts.iter().any(|host| host.has("k3s"));
+    let problem = |agent: &Host| {
+        let message = format!("{} is a K3s agent, but no node is a K3s server", agent.name);
+        let problem = inventory.problem("HAC-E046", &format!("{}.roles", agent.path), message);
+        problem.help("remove \"k3s_agent\" from one node; a server runs pods too")
+    };
+    hosts.iter().find(|host| has_no_server && host.has("k3s_agent")).map(problem).into_iter().collect()
+}
+
 pub(crate) fn duplicate_registries(inventory: &Inventory) -> Vec<Problem> {
     let registries = &inventory.k3s.registry;
     let path = |index: usize| format!("k3s.registry[{index}].host");

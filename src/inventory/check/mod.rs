@@ -16,6 +16,7 @@ pub(crate) mod acknowledged;
 pub(crate) mod addresses;
 pub(crate) mod cluster;
 pub(crate) mod components;
+pub(crate) mod connections;
 pub(crate) mod external_secrets;
 pub(crate) mod failure_domains;
 pub(crate) mod firewall;
