@@ -25,6 +25,7 @@ mod k3s;
 mod keepalived;
 mod problems;
 mod proxies;
+mod pairs;
 mod patroni;
 mod pihole;
 mod pgdg;

@@ -53,7 +53,7 @@ pub(super) fn rendered_objects(cluster: &Cluster) -> String {
     cluster.resources.iter().filter_map(text).collect::<Vec<_>>().join("\n---\n")
 }
 
-fn validate_objects(objects: &str) -> String {
+pub(super) fn validate_objects(objects: &str) -> String {
     let mut check = Command::new(python_with(&[PACKAGE]))
         .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/schemas.py"), "1.35", "1.36", "1.37"])
         .stdin(Stdio::piped())

@@ -1,0 +1,118 @@
+//! Tests every pair of optional features without a node. See "Pair tests" in `CONTRIBUTING.md`.
+//!
+//! `factors` turns a choice of levels into an inventory, and `covering` finds few choices that contain all
+//! pairs. `refusals` records the combinations that hacluster refuses. Every other choice must be accepted:
+//! `rendering` describes its nodes, and `check.py` checks that description.
+
+#![expect(clippy::print_stdout, reason = "the test reports its counts, and each conflict that it finds")]
+
+mod covering;
+mod factors;
+mod project;
+mod refusals;
+mod rendering;
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use hacluster::inventory::{Catalog, Inventory};
+use hacluster::playbook;
+use hacluster::release::RELEASES;
+
+use factors::{Choice, Factors};
+use project::Project;
+
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/pairs");
+
+/// Outside the full tier, the real programs check one in this many inventories.
+const SAMPLE_STEP: usize = 2;
+
+/// Applies `work` to all items, with one thread for each core.
+fn map_in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let next = AtomicUsize::new(0);
+    let drain = || -> Vec<(usize, R)> {
+        let indexes = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        indexes.map_while(|index| Some((index, work(items.get(index)?)))).collect()
+    };
+    let mut results: Vec<_> = std::thread::scope(|scope| {
+        let cores = std::thread::available_parallelism().unwrap().get();
+        let threads: Vec<_> = (0..cores).map(|_| scope.spawn(drain)).collect();
+        threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
+    });
+    results.sort_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
+}
+
+/// Returns the inventories that must be accepted if `refused.txt` is up to date.
+fn recorded_choices(factors: &Factors) -> Vec<Choice> {
+    covering::cover(factors, &refusals::recorded_conflicts(factors)).rows
+}
+
+#[test]
+fn every_table_playbook_and_system_has_a_factor() {
+    let factors = Factors::load();
+    let (mut tables, mut roles) = (BTreeSet::new(), BTreeSet::new());
+    for choice in recorded_choices(&factors) {
+        tables.extend(factors::table_names(&factors.inventory(&choice)));
+        let inventory = Project::new(&factors, &choice).load("cluster.toml");
+        roles.extend(inventory.iter().flat_map(Inventory::hosts).flat_map(|host| host.roles));
+    }
+    let known: BTreeSet<&str> = Catalog::built_in().schema().tables().map(|(name, _)| name).collect();
+    let unused = known.into_iter().filter(|name| !name.is_empty() && !tables.contains(*name));
+    let exempt: Vec<&str> = factors.exempt_tables.iter().map(String::as_str).collect();
+    assert_eq!(unused.collect::<Vec<_>>(), exempt, "add a level for each new table to factors.toml");
+    for playbook in playbook::built_in().unwrap() {
+        assert!(roles.contains(&*playbook.on), "no level in factors.toml runs {}", playbook.name);
+    }
+    let systems: BTreeSet<&str> = factors.systems().collect();
+    assert_eq!(systems, RELEASES.iter().map(|release| release.system).collect());
+}
+
+#[test]
+fn every_pair_is_refused_or_passes_the_checks() {
+    let (factors, start) = (Factors::load(), Instant::now());
+    let rows = refusals::accepted_choices(&factors);
+    println!("{:?}: validated {} inventories", start.elapsed(), rows.len());
+
+    // The descriptions stay after the test, so that a failure can be examined.
+    let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pairs");
+    let lock = File::create(output.with_extension("lock")).unwrap();
+    lock.lock().unwrap();
+    if output.exists() {
+        fs::remove_dir_all(&output).unwrap();
+    }
+    let renderer = rendering::ClusterRenderer::new();
+    let numbered: Vec<_> = rows.iter().enumerate().collect();
+    let written = map_in_parallel(&numbered, |(number, choice)| {
+        let directory = output.join(format!("{number:03}"));
+        let objects = renderer.write(&Project::new(&factors, choice), &factors.describe(choice), &directory);
+        (directory, objects)
+    });
+    println!("{:?}: rendered the inventories", start.elapsed());
+
+    let (directories, objects): (Vec<PathBuf>, Vec<_>) = written.into_iter().unzip();
+    run_checks("static", &directories);
+    println!("{:?}: checked ports, paths, connections and alerts", start.elapsed());
+    run_checks("programs", &crate::tier::sample(directories, SAMPLE_STEP));
+    check_objects(crate::tier::sample(objects, SAMPLE_STEP).into_iter().flatten().collect());
+    println!("{:?}: ran the real programs", start.elapsed());
+}
+
+fn run_checks(group: &str, directories: &[PathBuf]) {
+    let script = Path::new(DIRECTORY).join("check.py");
+    let output = Command::new("python3").arg("-B").arg(script).arg(group).args(directories).output().unwrap();
+    let [report, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(output.status.success(), "{report}{errors}");
+    print!("{report}");
+}
+
+/// Validates the Kubernetes objects against their schemas.
+fn check_objects(objects: BTreeSet<String>) {
+    let report = super::schemas::validate_objects(&Vec::from_iter(objects).join("\n---\n"));
+    assert!(report.lines().count() == 1 && report.trim_end().ends_with("all known"), "{report}");
+    print!("{report}");
+}

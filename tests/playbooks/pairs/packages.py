@@ -1,0 +1,107 @@
+"""Checks that a node's packages exist, and that they provide the programs and accounts that its files name."""
+
+import re
+import subprocess
+from functools import cache
+from pathlib import Path
+
+from cluster import HERE, read_table
+
+SETTINGS = read_table("checkers.toml")
+NEWEST = "trixie"
+# Ubuntu's packages are not available to the tests, so Debian 13 stands in for it.
+RELEASES = {"debian12": "bookworm", "debian13": NEWEST, "ubuntu2404": NEWEST}
+
+
+def release_of(cluster):
+    return RELEASES[cluster.system]
+
+
+@cache
+def system_root(release):
+    return Path(
+        subprocess.run([HERE / "system", release], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+    )
+
+
+@cache
+def archive(release):
+    return set((system_root(release) / "archive-packages").read_text().split())
+
+
+@cache
+def dependencies(release):
+    """Returns the dependencies of each installed package. Every node has those of the key None."""
+    graph = {None: {"systemd", "openssh-server"}}
+    for stanza in (system_root(release) / "var/lib/dpkg/status").read_text().strip().split("\n\n"):
+        fields = dict(re.findall(r"(?m)^([\w-]+): (.*)", stanza))
+        needed = f"{fields.get('Depends', '')},{fields.get('Pre-Depends', '')}"
+        graph[fields["Package"]] = set(re.findall(r"(?:^|,) ?([\w.+-]+)", needed))
+        if fields.get("Priority") == "required" or "Essential" in fields:
+            graph[None].add(fields["Package"])
+    return graph
+
+
+@cache
+def installed_with(release, names):
+    graph = dependencies(release)
+    # The checkers' system has only one major version of PostgreSQL.
+    own = next(name for name in graph if name and re.fullmatch(r"postgresql-\d+", name)).split("-")[1]
+    found, pending = set(), [None, *(re.sub(r"^(postgresql(-client)?)-\d+$", rf"\1-{own}", name) for name in names)]
+    while pending:
+        if (name := pending.pop()) not in found:
+            found.add(name)
+            pending.extend(graph.get(name, []))
+    return found
+
+
+@cache
+def program_owners(release):
+    owners = {}
+    for listing in (system_root(release) / "var/lib/dpkg/info").glob("*.list"):
+        for name in re.findall(r"(?m)^(?:/usr)?/s?bin/(.+)", listing.read_text()):
+            owners[name] = listing.stem.split(":")[0]
+    return owners
+
+
+def check(cluster, counts):
+    release = release_of(cluster)
+    for node in cluster.nodes:
+        # hacluster installs no packages on TrueNAS or Proxmox.
+        if "base" in node.roles:
+            names = frozenset(package.name for package in node.of_kind("package"))
+            counts["packages"] += len(names)
+            installed = installed_with(release, names)
+            faults = [*missing_accounts(node, installed)]
+            if cluster.system.startswith("debian"):
+                faults += [*missing_packages(cluster, names), *missing_programs(node, release, installed)]
+            yield from ((node, fault) for fault in faults)
+
+
+def missing_packages(cluster, names):
+    has_pgdg = cluster.variables["postgres"]["packages"] == "pgdg"
+    for name in names - archive(release_of(cluster)) - set(SETTINGS["vendor_packages"]):
+        if not (has_pgdg and name.startswith("postgresql-")):
+            yield f"{cluster.system} has no package {name}"
+
+
+def missing_programs(node, release, installed):
+    owners = program_owners(release)
+    for path, file in node.files.items():
+        named = re.findall(r"(?m)^Exec\w+=[-+!@]*(?:/usr)?/s?bin/(\S+)", file.text)
+        named += re.findall(r"\A#!(?:/usr)?/bin/(?:env )?(\S+)", file.text)
+        named += re.findall(r"\A[\w-]+", file.fields["validate"] or "")
+        for program in named:
+            if program in owners and owners[program] not in installed:
+                yield f"{path} needs {program}, but no playbook installs {owners[program]} on the node"
+
+
+def missing_accounts(node, installed):
+    accounts = {"root", *(resource.name for resource in node.of_kind("user") + node.of_kind("group"))}
+    accounts |= {account for account, packages in SETTINGS["accounts"].items() if installed.intersection(packages)}
+    for resource in node.resources:
+        named = [resource.fields[key] for key in ("owner", "group") if key in resource.fields]
+        if resource.name.startswith("/etc/systemd/") and "DynamicUser=yes" not in (resource.text or ""):
+            named += re.findall(r"(?m)^(?:User|Group|SupplementaryGroups)=([\w-]+)$", resource.text or "")
+        for account in set(named) - accounts:
+            yield f"{resource.name} needs the account {account}, which nothing creates on the node"
