@@ -4,10 +4,12 @@
 import json
 import subprocess
 import sys
+import tarfile
 import time
 from collections.abc import Callable, Iterator
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 SETTINGS = json.loads(Path("/etc/hacluster/consul.json").read_text())
@@ -15,6 +17,7 @@ SNAPSHOTS = Path("/var/backups/consul")
 KEYRINGS = [Path("/var/lib/consul/serf", name) for name in ("local.keyring", "remote.keyring")]
 ANONYMOUS_ACCESSOR = "00000000-0000-0000-0000-000000000002"
 INITIAL_TOKEN_DESCRIPTIONS = ("Master Token", "Initial Management Token")
+SERF_ALIVE = 1
 POLICIES = {
     "hacluster-anonymous": """
         node_prefix "" { policy = "read" }
@@ -134,13 +137,73 @@ def datacenters() -> list[str]:
     return sorted(set(SETTINGS["servers"].values()))
 
 
+def node_name() -> str:
+    return str(call("GET", "agent/self")["Config"]["NodeName"])
+
+
+def raft_index(snapshot: Path) -> int:
+    """Returns the index of the last entry in a snapshot, or 0 if the file is damaged."""
+    try:
+        with tarfile.open(snapshot, "r|gz") as archive:
+            for entry in archive:
+                if entry.name == "meta.json" and (meta := archive.extractfile(entry)):
+                    return int(json.load(meta)["Index"])
+    except (OSError, tarfile.TarError, ValueError):
+        pass
+    return 0
+
+
+def download_snapshot(datacenter: str, path: Path, seconds: int = 120) -> bool:
+    save = ["/usr/local/sbin/consul", "snapshot", "save", f"-datacenter={datacenter}", str(path)]
+    return subprocess.run(["timeout", str(seconds), *save], stdout=subprocess.DEVNULL).returncode == 0
+
+
+def newest_snapshot(datacenter: str) -> Path | None:
+    return max((SNAPSHOTS / datacenter).glob("*.snap"), default=None)
+
+
+def refuse_lost_data(datacenter: str, current: Path) -> None:
+    """Fails if the datacenter is behind its newest snapshot. The Raft index decreases only if the data was lost."""
+    newest = newest_snapshot(datacenter)
+    if newest and raft_index(current) < raft_index(newest):
+        raise Failure(
+            f"the datacenter {datacenter} has lost its data. Restore it with `hacluster exec --on {node_name()} -- "
+            f"consul snapshot restore -datacenter={datacenter} {newest}`, or continue without it with `hacluster exec "
+            f"--on {node_name()} -- mv {newest.parent} {newest.parent}.until-{newest.stem}`"
+        )
+
+
+def reported_index(datacenter: str) -> int:
+    """Returns the Raft index that autopilot last saw, or 0 if autopilot finds the datacenter unhealthy."""
+    try:
+        servers = call("GET", f"operator/autopilot/health?dc={datacenter}")["Servers"]
+    except Failure:
+        return 0
+    return max((int(server["LastIndex"]) for server in servers or []), default=0)
+
+
+def check_data() -> None:
+    """Checks the datacenters that respond. Autopilot's index can be stale, so a snapshot confirms a low one."""
+    alive = {server["Tags"]["dc"] for server in call("GET", "agent/members?wan=1") if server["Status"] == SERF_ALIVE}
+    for datacenter in sorted(alive):
+        newest = newest_snapshot(datacenter)
+        if newest and reported_index(datacenter) < raft_index(newest):
+            with TemporaryDirectory() as directory:
+                if download_snapshot(datacenter, current := Path(directory, "current"), seconds=10):
+                    refuse_lost_data(datacenter, current)
+
+
 def save_snapshot(datacenter: str) -> bool:
     """Saves and verifies one snapshot. Old snapshots are deleted only after a success."""
     directory = SNAPSHOTS / datacenter
     directory.mkdir(exist_ok=True)
     partial = directory / "partial"
-    save = ["timeout", "120", "/usr/local/sbin/consul", "snapshot", "save", f"-datacenter={datacenter}", str(partial)]
-    if subprocess.run(save).returncode or subprocess.run(["sync", partial]).returncode:
+    if not download_snapshot(datacenter, partial) or subprocess.run(["sync", partial]).returncode:
+        return False
+    try:
+        refuse_lost_data(datacenter, partial)
+    except Failure as failure:
+        print(failure, file=sys.stderr)
         return False
     partial.replace(directory / time.strftime("%Y%m%dT%H%M%SZ.snap", time.gmtime()))
     for old in sorted(directory.glob("*.snap"))[: -SETTINGS["snapshot_retention"]]:
@@ -157,6 +220,7 @@ COMMANDS: dict[str, Callable[[], None]] = {
     "check-acl": check_acl,
     "apply-acl": apply_acl,
     "check-federation": check_federation,
+    "check-data": check_data,
     "check-key": check_key,
     "rotate-key": rotate_key,
     "snapshot": snapshot,
