@@ -103,8 +103,8 @@ class Repository:
             raise (IncompleteSnapshot if result.returncode == INCOMPLETE else Failure)(message)
         return result.stdout or ""
 
-    def query(self, *arguments: str) -> str:
-        return self.run_once(["--no-lock", *arguments], QUERY_SECONDS, subprocess.PIPE)
+    def query(self, *arguments: str, seconds: int = QUERY_SECONDS) -> str:
+        return self.run_once(["--no-lock", *arguments], seconds, subprocess.PIPE)
 
     def run(self, *arguments: str, lock_seconds: int = LOCK_SECONDS, stdout: int = subprocess.PIPE) -> str:
         """Runs a long command, and waits while another node has locked the repository."""
@@ -132,13 +132,13 @@ class Repository:
                     message += f"\nThe SFTP account must accept this key: {Path(f'{self.ssh_key()}.pub').read_text()}"
                 raise Failure(f"cannot open the repository: {message.strip()}") from None
 
-    def snapshots(self) -> list[Snapshot]:
+    def snapshots(self, seconds: int = QUERY_SECONDS) -> list[Snapshot]:
         """Returns all snapshots, oldest first."""
-        records = json.loads(self.query("snapshots", "--json")) or []
+        records = json.loads(self.query("snapshots", "--json", seconds=seconds)) or []
         return sorted(map(Snapshot.parse, records), key=lambda snapshot: snapshot.time)
 
-    def backups(self) -> list[Snapshot]:
-        return [snapshot for snapshot in self.snapshots() if snapshot.is_complete]
+    def backups(self, seconds: int = QUERY_SECONDS) -> list[Snapshot]:
+        return [snapshot for snapshot in self.snapshots(seconds) if snapshot.is_complete]
 
     def take_snapshot(self, node: str, paths: list[Path], excluded: str, lock_seconds: int = LOCK_SECONDS) -> str:
         arguments = ["backup", "--json", "--quiet", f"--host={node}", f"--exclude={excluded}", "--", *map(str, paths)]

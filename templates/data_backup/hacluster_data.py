@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from data_paths import WORK_PREFIX, clear, has_data, move_contents, remove, work_path
-from data_repository import CACHE, Failure, IncompleteSnapshot, Repository, Snapshot
+from data_repository import CACHE, QUERY_SECONDS, Failure, IncompleteSnapshot, Repository, Snapshot
 
 CONFIG = Path("/etc/hacluster/data")
 STATE = Path("/var/lib/hacluster-data")
@@ -31,6 +31,8 @@ NOT_THIS_NODE = 75
 LIVE_ATTEMPTS = 3
 # The time that a stopped service may wait for another node's lock on the repository.
 STOPPED_LOCK_SECONDS = 30
+# The time that `plan` and `status` wait for the repository.
+PROBE_SECONDS = 4
 SPARE_BYTES = 1 << 30
 DAY = 86400
 
@@ -118,9 +120,9 @@ class Store:
 
     # The guard.
 
-    def own_backups(self) -> list[Snapshot]:
+    def own_backups(self, seconds: int = QUERY_SECONDS) -> list[Snapshot]:
         """Returns the backups of this node's data. A node without any succeeds the nodes that have left the store."""
-        backups, nodes = self.repository.backups(), self.settings["nodes"]
+        backups, nodes = self.repository.backups(seconds), self.settings["nodes"]
         if self.settings["is_replicated"] or len(nodes) == 1:
             return backups
         return [one for one in backups if one.node == self.node] or [one for one in backups if one.node not in nodes]
@@ -370,9 +372,20 @@ class Store:
         latest = self.own_backups()[-1:]
         print(json.dumps([asdict(one) | {"is_latest": one in latest} for one in backups]))
 
+    def is_backup_running(self) -> bool:
+        return unit_property(f"hacluster-data-backup@{self.name}.service", "ActiveState") == "activating"
+
+    def has_lost_backups(self) -> bool:
+        """Returns whether the repository was emptied or replaced after a backup. Without a response, it was not."""
+        if "last_run" not in self.state() or self.is_backup_running():
+            return False
+        try:
+            return not self.own_backups(PROBE_SECONDS)
+        except Failure as failure:
+            return "repository does not exist" in str(failure)
+
     def has_run(self) -> None:
-        is_running = unit_property(f"hacluster-data-backup@{self.name}.service", "ActiveState") == "activating"
-        if not is_running and "last_run" not in self.state():
+        if not self.is_backup_running() and ("last_run" not in self.state() or self.has_lost_backups()):
             raise Failure(f"{self.name} has not been backed up on this node")
 
     def report(self) -> None:
@@ -383,7 +396,7 @@ class Store:
                 self.require_no_backup()
         except Failure as failure:
             refusal = str(failure)
-        report: dict[str, Any] = {"refusal": refusal}
+        report: dict[str, Any] = {"refusal": refusal, "has_lost_backups": self.has_lost_backups()}
         for task, schedule in (("backup", self.settings["schedule"]), ("test", self.settings["test_schedule"])):
             unit, last = f"hacluster-data-{task}@{self.name}", state.get(f"last_{task}")
             timer = Path(f"/etc/systemd/system/{unit}.timer")

@@ -20,6 +20,9 @@ const TASKS: [(&str, &str); 2] =
 struct NodeReport {
     /// The reason why the guard keeps the service from starting.
     refusal: Option<String>,
+    /// Whether the repository no longer has the backups that the node has taken.
+    #[serde(default)]
+    has_lost_backups: bool,
     backup: TaskReport,
     test: TaskReport,
 }
@@ -115,6 +118,9 @@ fn add_history(
 ) -> [Option<u64>; 2] {
     let reports = || nodes.iter().filter_map(|(store, report)| Some((*store, report.as_ref()?)));
     let mut problems: Vec<String> = reports().filter_map(|(_, report)| report.refusal.clone()).collect();
+    if reports().any(|(_, report)| report.has_lost_backups) {
+        problems.push(format!("the repository has no backup of {label}; run `hacluster apply`"));
+    }
     let times = TASKS.map(|(noun, command)| {
         let tasks =
             || reports().map(|(store, one)| (store, if noun == "backup" { &one.backup } else { &one.test }));
