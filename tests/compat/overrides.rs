@@ -1,8 +1,9 @@
 //! Tests of users' copies of the playbooks and templates of earlier releases.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{fs, io};
 
 use hacluster::origin::released_line;
 
@@ -15,26 +16,21 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
 }
 
-fn releases() -> Vec<String> {
-    let entries = fs::read_dir(root().join("tests/compat")).unwrap().map(Result::unwrap);
-    let entries = entries.filter(|entry| entry.path().join("overrides").is_dir());
-    let mut releases: Vec<String> = entries.map(|entry| entry.file_name().into_string().unwrap()).collect();
-    releases.sort();
-    releases
-}
+/// The releases whose files carry no marker of their origin, so that the program needs their fingerprints.
+const UNMARKED_RELEASES: [&str; 2] = ["112e3be", "d008000"];
+const RELEASES: [&str; 3] = ["112e3be", "d008000", "9009f3a2"];
 
-/// Returns the text of each playbook and template of a release by its path.
+/// Returns the text of each playbook and template of a release by its path, from the git history.
 fn files(release: &str) -> BTreeMap<String, String> {
-    let top = root().join("tests/compat").join(release).join("overrides");
-    let (mut directories, mut files) = (vec![top.clone()], BTreeMap::new());
-    while let Some(directory) = directories.pop() {
-        for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
-            if path.is_dir() {
-                directories.push(path);
-            } else {
-                let name = path.strip_prefix(&top).unwrap().display().to_string();
-                files.insert(name, fs::read_to_string(path).unwrap());
-            }
+    let git =
+        Command::new("git").args(["archive", release, "playbooks", "templates"]).current_dir(root()).output();
+    let git = git.unwrap();
+    assert!(git.status.success(), "commit {release} is not in this clone; run `git fetch --unshallow`");
+    let mut files = BTreeMap::new();
+    for mut entry in tar::Archive::new(&git.stdout[..]).entries().unwrap().map(Result::unwrap) {
+        if entry.header().entry_type().is_file() {
+            let path = entry.path().unwrap().display().to_string();
+            files.insert(path, io::read_to_string(&mut entry).unwrap());
         }
     }
     files
@@ -51,14 +47,13 @@ fn with_copies(inventory: &str, release: &str, is_copied: impl Fn(&str) -> bool)
 #[test]
 fn copies_keep_working() {
     let inventory = crate::playbooks::inventory_with_every_component();
-    assert!(releases().len() >= 2);
-    for release in releases() {
+    for release in RELEASES {
         for prefix in ["playbooks/", "templates/", ""] {
             // The old Patroni playbook is rejected with the current config.yml.j2. A separate test
             // covers that.
-            let is_refused = |path: &str| (&*release, prefix, path) == ("d008000", "playbooks/", PATRONI);
+            let is_refused = |path: &str| (release, prefix, path) == ("d008000", "playbooks/", PATRONI);
             let project =
-                with_copies(&inventory, &release, |path| path.starts_with(prefix) && !is_refused(path));
+                with_copies(&inventory, release, |path| path.starts_with(prefix) && !is_refused(path));
             let ended = project.run(&["validate"]);
             assert_eq!(ended.code, 0, "{release} {prefix}: {}", ended.err);
         }
@@ -153,10 +148,10 @@ fn the_hosts_file_keeps_localhost_where_a_copy_replaces_the_whole_file() {
 /// `HACLUSTER_CASES=update` rewrites the list of fingerprints that this test checks.
 #[test]
 fn the_program_has_the_fingerprints_of_every_release() {
-    let lines = |release: String| {
-        files(&release).into_iter().map(move |(path, text)| released_line(&release, &path, &text))
+    let lines = |release: &'static str| {
+        files(release).into_iter().map(move |(path, text)| released_line(release, &path, &text))
     };
-    let expected: String = releases().into_iter().flat_map(lines).collect();
+    let expected: String = UNMARKED_RELEASES.into_iter().flat_map(lines).collect();
     let path = root().join("src/origin/released.txt");
     if std::env::var("HACLUSTER_CASES").is_ok_and(|value| value == "update") {
         fs::write(&path, &expected).unwrap();
