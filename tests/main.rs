@@ -27,8 +27,10 @@ mod properties;
 mod readme;
 mod reference;
 mod secrets;
-#[path = "lab/measurement_file.rs"]
-mod measurement_file;
+#[path = "lab/run_record.rs"]
+mod run_record;
+#[path = "lab/seed.rs"]
+mod seed;
 mod ssh;
 mod team;
 mod tier;

@@ -1,25 +1,25 @@
-//! Generates and checks `docs/reference/guarantees.md` from `tests/promises.toml` and the drill measurements.
+//! Generates and checks `docs/reference/guarantees.md` from `tests/promises.toml` and the recorded run of the soak tier.
 //!
 //! `HACLUSTER_CASES=update cargo test --test integration promises` rewrites the page.
 
 use std::fmt::Write as _;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::measurement_file::{DrillMeasurements, MeasurementsByDrill};
 use crate::reference::assert_page_is_current;
+use crate::run_record::{DrillRecord, RunRecord, Verdict};
 
 const PAGE_HEADER: &str = "# Availability and durability guarantees
 
-Each guarantee is tested by a drill, which injects the failure into a running test cluster. Results show the median and
-the range of the recorded samples. All test nodes share two CPU cores. `tests/all` runs some of these drills, and runs
-all of them with `HACLUSTER_LAB=full`. This page is generated from the recorded results.
+Each guarantee is tested by a drill, which injects the failure into a running test cluster. The results are those of one
+run of the [soak tier](../../CONTRIBUTING.md#the-lab) at one commit. RUN
+A drill that repeats its failure shows the median and the range.
 
-| Scenario | Guarantee | Drill | Result | Last run |
-|---|---|---|---|---|
+| Scenario | Guarantee | Drill | Result |
+|---|---|---|---|
 ";
 
 #[derive(Deserialize)]
@@ -35,10 +35,9 @@ struct Promise {
     scenario: String,
     guarantee: String,
     drill: String,
-    /// The name of the drill's measurement, or `None` if the drill only has to pass.
-    measurement: Option<String>,
-    /// The name under which the page shows the measurement. Defaults to `measurement`.
-    label: Option<String>,
+    /// The names of the drill's measurements. Empty if the drill only has to pass.
+    #[serde(default)]
+    measurements: Vec<String>,
 }
 
 /// A guarantee that hacluster cannot give, with the reason.
@@ -49,30 +48,31 @@ struct UnsupportedPromise {
     reason: String,
 }
 
-/// Formats the median, minimum and maximum of a measurement over all runs.
+/// Formats the median, minimum and maximum of the samples of a measurement.
 fn format_measurement(label: &str, runs: &[f64]) -> String {
     let mut runs = runs.to_vec();
     runs.sort_by(f64::total_cmp);
     let digits = usize::from(runs[runs.len() - 1] < 10.0);
     let [median, min, max] = [runs[runs.len() / 2], runs[0], runs[runs.len() - 1]];
     match runs.len() {
-        1 => format!("{label}: {median:.digits$} s (1 sample)"),
+        1 => format!("{label}: {median:.digits$} s"),
         count => {
             format!("{label}: {median:.digits$} s ({min:.digits$} to {max:.digits$} s, {count} samples)")
         }
     }
 }
 
-fn render_row(promise: &Promise, seen: Option<&DrillMeasurements>) -> String {
-    let Promise { scenario, guarantee, drill, measurement, label } = promise;
-    let runs = |name: &str| seen?.seconds.get(name).filter(|runs| !runs.is_empty());
-    let cell = match (measurement, runs("took")) {
-        (Some(name), _) => runs(name).map(|runs| format_measurement(label.as_ref().unwrap_or(name), runs)),
-        (None, took) => took.map(|took| format!("Passed (runs: {})", took.len())),
+fn render_row(promise: &Promise, record: Option<&DrillRecord>) -> String {
+    let Promise { scenario, guarantee, drill, measurements } = promise;
+    let result = match record.map(|record| (record.verdict, &record.measurements)) {
+        None | Some((Verdict::Skipped, _)) => "Not run".to_owned(),
+        Some((Verdict::Failed, _)) => "**Failed**".to_owned(),
+        Some((Verdict::Passed, samples)) => {
+            let figures = measurements.iter().map(|name| format_measurement(name, &samples[name]));
+            ["Passed".to_owned()].into_iter().chain(figures).collect::<Vec<_>>().join("; ")
+        }
     };
-    let cell = cell.unwrap_or_else(|| "No recorded run".to_owned());
-    let last = seen.map_or("", |seen| &seen.last);
-    format!("| {scenario} | {guarantee} | `{drill}` | {cell} | {last} |\n")
+    format!("| {scenario} | {guarantee} | `{drill}` | {result} |\n")
 }
 
 fn read_toml<T: DeserializeOwned>(path: &str) -> T {
@@ -82,10 +82,10 @@ fn read_toml<T: DeserializeOwned>(path: &str) -> T {
 
 fn render_page() -> String {
     let promises: Promises = read_toml("tests/promises.toml");
-    let measurements: MeasurementsByDrill = read_toml("tests/lab/measurements.toml");
-    let mut page = PAGE_HEADER.to_owned();
+    let run = RunRecord::read("soak").unwrap();
+    let mut page = PAGE_HEADER.replace("RUN", &run.describe());
     for promise in &promises.promise {
-        page += &render_row(promise, measurements.get(&promise.drill));
+        page += &render_row(promise, run.drills.get(&promise.drill));
     }
     page += "\n## What is not guaranteed\n\n| Expectation | Reason |\n|---|---|\n";
     for UnsupportedPromise { expectation, reason } in &promises.unsupported {
@@ -99,38 +99,13 @@ fn the_promises_page_is_up_to_date() {
     assert_page_is_current("reference/guarantees.md", &render_page());
 }
 
-/// Each promise must name an existing drill and, optionally, one of the drills' measurements.
-#[test]
-fn every_promise_names_its_drill() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab");
-    let files = rust_files_below(&root.join("drills")).into_iter().chain([root.join("observed.rs")]);
-    let source: String = files.map(|path| fs::read_to_string(path).unwrap()).collect();
-    let promises: Promises = read_toml("tests/promises.toml");
-    for Promise { drill, measurement, .. } in promises.promise {
-        for name in [Some(drill), measurement].into_iter().flatten() {
-            assert!(source.contains(&format!("\"{name}\"")), "no drill contains {name:?}");
-        }
-    }
-}
-
-fn rust_files_below(dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
-    let (dirs, files): (Vec<_>, Vec<_>) = entries.partition(|path| path.is_dir());
-    let below = dirs.iter().flat_map(|dir| rust_files_below(dir));
-    files.into_iter().filter(|path| path.extension().is_some_and(|end| end == "rs")).chain(below).collect()
-}
-
-/// A row of `guarantees.md` that names an unknown measurement could never be filled in.
+/// A row that names an unknown measurement could never be filled in. The lab suite checks the names of the drills.
 #[test]
 fn every_promised_measurement_is_taken_by_a_drill() {
-    let drills: String = crate::architecture::rust_files("tests").into_iter().map(|(_, text)| text).collect();
+    let files = crate::architecture::rust_files("tests/lab");
+    let source: String = files.into_iter().map(|(_, text)| text).collect();
     let promises: Promises = read_toml("tests/promises.toml");
-    for Promise { drill, measurement, .. } in &promises.promise {
-        assert!(drills.contains(&format!("\"{drill}\"")), "there is no drill {drill}");
-        let Some(measurement) = measurement else { continue };
-        assert!(
-            drills.contains(&format!("record_measurement(\"{measurement}\"")),
-            "no drill measures {measurement:?}"
-        );
+    for name in promises.promise.iter().flat_map(|promise| &promise.measurements) {
+        assert!(source.contains(&format!("\"{name}\"")), "no drill measures {name:?}");
     }
 }

@@ -28,18 +28,19 @@ pub fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-/// Returns whether lab hosts can run containers, which requires cgroup v1 on this machine and is
-/// not set up for Vagrant's virtual machines.
-pub fn can_run_containers() -> bool {
-    Path::new("/sys/fs/cgroup/memory").is_dir()
-        && !env::var("HACLUSTER_LAB").is_ok_and(|lab| lab == "vagrant")
+/// Returns whether the hosts are Vagrant's virtual machines instead of containers.
+pub fn is_vagrant() -> bool {
+    env::var("HACLUSTER_LAB").is_ok_and(|lab| lab == "vagrant")
 }
 
 /// The operating system variant that lab hosts run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HostOs {
+    /// A minimal Debian 13 (trixie).
+    BareTrixie,
+    /// Debian 13 with the packages of the database stack.
     Trixie,
-    /// Debian 13 (trixie) with support for running containers.
+    /// Like `Trixie`, with support for running containers.
     TrixieWithContainers,
     Bookworm,
 }
@@ -58,17 +59,17 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Returns the lab with the number `lane`. Lab 0 is the machine's default lab, and every other
+    /// Returns the lab with this number. Lab 0 is the machine's default lab, and every other
     /// lab has its own network namespace and disks.
-    pub fn new(lane: usize) -> Self {
+    pub fn new(number: usize) -> Self {
         let home = env::var_os("HOME").map_or_else(|| PathBuf::from("/root"), PathBuf::from);
         let base_cache = env::var_os("HACLUSTER_LAB_CACHE")
             .map_or_else(|| home.join(".cache/hacluster-lab"), PathBuf::from);
         let images = env::var_os("HACLUSTER_LAB_IMAGES").map_or_else(|| base_cache.clone(), PathBuf::from);
         let base_namespace = env::var("HACLUSTER_LAB_NAMESPACE").unwrap_or_else(|_| "hac-lab".to_owned());
-        let (cache, namespace) = match lane {
+        let (cache, namespace) = match number {
             0 => (base_cache, base_namespace),
-            _ => (base_cache.join(format!("lane-{lane}")), format!("{base_namespace}-{lane}")),
+            _ => (base_cache.join(format!("lab-{number}")), format!("{base_namespace}-{number}")),
         };
         Self { script: repository_root().join("tests/lab/lab"), cache, images, namespace, os: HostOs::Trixie }
     }
@@ -76,7 +77,7 @@ impl Lab {
     /// Adds the environment variables that select this lab to a command.
     pub fn with_lab_env(&self, call: TimedCommand) -> TimedCommand {
         let (os, containers) = match self.os {
-            HostOs::Trixie => ("trixie", "0"),
+            HostOs::BareTrixie | HostOs::Trixie => ("trixie", "0"),
             HostOs::TrixieWithContainers => ("trixie", "1"),
             HostOs::Bookworm => ("bookworm", "0"),
         };
@@ -86,6 +87,7 @@ impl Lab {
             .env("HACLUSTER_LAB_IMAGES", &self.images)
             .env("HACLUSTER_LAB_NAMESPACE", &self.namespace)
             .env("HACLUSTER_LAB_OS", os)
+            .env("HACLUSTER_LAB_INSTALLED", if self.os == HostOs::BareTrixie { "0" } else { "1" })
             .env("HACLUSTER_LAB_CONTAINERS", containers)
     }
 

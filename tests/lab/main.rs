@@ -3,8 +3,7 @@
 //! A `Drill` is one scenario. It declares a `StartState`, and the runner brings the hosts into that
 //! state before it passes the drill a `Stage`: the lab, an operator's working directory, and a
 //! scanner for leaked secrets. A drill returns a one-line summary if it passes and an error message
-//! if it fails. A lane is a sequence of drills with its own lab. A run of all drills uses two lanes
-//! in parallel, unless the lab is to be kept.
+//! if it fails. `plan` selects and orders the drills, and parallel labs take them from one `Queue`.
 //!
 //! Drills that cover cases of the fault matrix (`matrix`) also run under the checks of `observed`.
 //! A drill must either leave the hosts as it found them or declare that it modifies them; the next
@@ -22,59 +21,69 @@
 #![allow(unreachable_pub, reason = "a binary exports nothing")]
 
 mod artifacts;
+mod binary;
 mod browser;
 mod bucket;
 mod capture;
 mod cluster;
 mod command;
-mod lock_contention;
 mod drills;
-mod measurements;
-mod secret_patterns;
+mod fixture;
 mod history;
 mod inserter;
 mod internet;
+mod invariant_monitor;
 #[path = "../compat/json_fields.rs"]
 mod json_fields;
 mod kubernetes;
 mod lab;
+mod lock_contention;
 mod matrix;
 mod metallb;
 mod observed;
 mod operator;
+mod operator_dir;
 mod page;
+mod plan;
 mod priority;
 mod private_registry;
 mod progress;
-mod operator_dir;
+mod queue;
+mod run_record;
 mod runner;
-mod measurement_file;
+mod secret_patterns;
+mod secret_scanner;
+mod seed;
 mod signals;
-mod test_certificate;
 mod sql;
 mod stage;
 mod support;
-mod secret_scanner;
 mod table;
-mod invariant_monitor;
+mod test_certificate;
+mod tier;
 
 use std::process::{Command, exit};
 
-use runner::{Drill, Tier, coverage_problems, run_suite, should_keep_lab};
+use command::Result;
+use plan::RunPlan;
+use runner::{Drill, coverage_problems, run_suite};
 
 const HELP: &str = "cargo test --test lab [-- NAME...]
 
 Runs the drills that match a NAME: a drill name, part of one, or the ID of a case in the
 fault matrix (F23). Without NAME, runs all drills of the tier.
-HACLUSTER_LAB=full      include the slow drills
+HACLUSTER_LAB=full      run every scenario once
+HACLUSTER_LAB=soak      run the repetitions, the long waits and the timing drills
 HACLUSTER_LAB=vagrant   use virtual machines, and skip drills that Vagrant cannot run
 HACLUSTER_LAB_SLOWER=5  multiply all time limits, for emulated machines
 HACLUSTER_LAB_KEEP=1    leave the lab running at the end
-HACLUSTER_LAB_SHARD=2/6 run the second of six parts, in one lab
+HACLUSTER_LAB_PARALLEL=2 use that many labs
+HACLUSTER_LAB_SHARD=2/6 run the second of six parts
 HACLUSTER_LAB_RESULTS=F append the results to F, and do not repeat drills that passed at this commit
+HACLUSTER_LAB_PHASES='install disk_full'  run only these phases of a drill that is a shell script
 HACLUSTER_LAB_TIMES=3   repeat each drill
-HACLUSTER_LAB_RECORD=1  add the measurements to tests/lab/measurements.toml
-HACLUSTER_LAB_FROM=DIR  start from the snapshot of a kept lab; DIR contains its secrets
+HACLUSTER_LAB_RECORD=1  replace the tier's file in tests/lab/results with the results of this run
+HACLUSTER_SEED=7        use this seed in drills with random steps
 HACLUSTER_LAB_BINARY=F  test this hacluster binary instead of the one just built
 HACLUSTER_LAB_ARTIFACTS=DIR  K3s and other files that no registry has, with an index.toml";
 
@@ -100,7 +109,7 @@ fn main() {
         return;
     }
     let names: Vec<String> = args.into_iter().filter(|a| !a.starts_with("--")).collect();
-    let all = [drills::lanes().concat(), drills::LAST.to_vec()].concat();
+    let all = [drills::alone(), drills::shared(), drills::LAST.to_vec()].concat();
     let problems = coverage_problems(&all);
     if !problems.is_empty() {
         exit_with_error(&format!("the fault matrix is inconsistent:\n{}", problems.join("\n")));
@@ -109,66 +118,27 @@ fn main() {
         support::check(&all).unwrap_or_else(|error| exit_with_error(&error));
     }
     if names != [COVERAGE_TEST] && names != [support::TEST_NAME] {
-        run_selected_drills(&all, &names);
+        match run_selected_drills(&all, &names) {
+            Ok(true) => {}
+            Ok(false) => exit(1),
+            Err(error) => exit_with_error(&error),
+        }
     }
 }
 
-/// Runs the drills that match `names` by drill name or case ID, or all drills if `names` is empty.
-fn run_selected_drills(all: &[Drill], names: &[String]) {
-    // If every argument is a complete drill name, match names exactly instead of by substring.
-    let is_drill_name = |name: &String| all.iter().any(|drill| drill.name == *name);
-    let is_exact = names.iter().all(is_drill_name);
-    let is_match = |text: &str, name: &str| if is_exact { text == name } else { text.contains(name) };
-    let is_requested = |text: &str| names.iter().any(|name| is_match(text, name));
-    let is_selected =
-        |d: &Drill| names.is_empty() || is_requested(d.name) || d.cases.iter().any(|case| is_requested(case));
-    let (tier, mut lanes) = (selected_tier(names), drills::lanes().to_vec());
-    let shard = std::env::var("HACLUSTER_LAB_SHARD").ok();
-    if let Some(shard) = &shard {
-        lanes = vec![progress::shard(&lanes.concat(), shard).unwrap_or_else(|error| exit_with_error(&error))];
-    }
-    let is_full_run = names.is_empty() && tier == Tier::Full && shard.is_none();
-    if !is_full_run || should_keep_lab() {
-        lanes = vec![lanes.concat()];
-    }
-    for lane in &mut lanes {
-        lane.extend(drills::LAST);
-        lane.retain(is_selected);
-        *lane = lane.iter().flat_map(|drill| vec![*drill; repetitions()]).collect();
-    }
-    if lanes.concat().is_empty() {
+/// Runs the drills that match `names`, or all drills of the tier. Returns whether none failed.
+fn run_selected_drills(all: &[Drill], names: &[String]) -> Result<bool> {
+    let Some(plan) = RunPlan::new(all, names)? else {
         println!("no drill's name contains {}\n0 passed, 0 failed, 0 skipped", names.join(" or "));
-        return;
-    }
+        return Ok(true);
+    };
     if !is_root() {
         exit_with_error(
             "the lab needs root: namespaces, overlay mounts and containers; run `sudo -E cargo test --test lab`",
         );
     }
-    signals::install_handler(lanes.len());
-    if !run_suite(&lanes, tier, is_full_run) {
-        exit(1);
-    }
-}
-
-fn selected_tier(names: &[String]) -> Tier {
-    match std::env::var("HACLUSTER_LAB").as_deref() {
-        Ok("full") => Tier::Full,
-        // The `lab` script reads the same variable and creates virtual machines. A drill that is
-        // requested by name runs there regardless of whether it is in the quick tier.
-        Ok("vagrant") if !names.is_empty() => Tier::Full,
-        Ok("quick" | "vagrant" | "") | Err(_) => Tier::Quick,
-        Ok(other) => exit_with_error(&format!("HACLUSTER_LAB is quick, full or vagrant, not '{other}'")),
-    }
-}
-
-/// Returns how many times each drill runs: `HACLUSTER_LAB_TIMES`, or 1 by default.
-fn repetitions() -> usize {
-    match std::env::var("HACLUSTER_LAB_TIMES").map(|times| times.parse()) {
-        Err(_) => 1,
-        Ok(Ok(times)) if times > 0 => times,
-        Ok(_) => exit_with_error("HACLUSTER_LAB_TIMES is a number from 1"),
-    }
+    signals::install_handler(plan.lab_count);
+    run_suite(plan)
 }
 
 fn is_root() -> bool {

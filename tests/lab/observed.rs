@@ -4,11 +4,12 @@
 //! continuously. The cluster uses synchronous replication, so no acknowledged write may be lost.
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::invariant_monitor::InvariantMonitor;
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, catch_panic};
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
 
 /// The outages that the current drill allows. They are reset before each drill.
 #[derive(Debug, Default)]
@@ -46,7 +47,7 @@ enum Monitoring {
 const EXCEPTIONS: [(&str, Monitoring, &str); 3] = [
     ("vip-occupied", Monitoring::Disabled, "fresh hosts: no member exists, and none may be created"),
     (
-        "killed-again-and-again",
+        "apply-killed-repeatedly",
         Monitoring::SplitBrainOnly,
         "fresh hosts: the first members start together, and writes need a cluster",
     ),

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
+use crate::binary::tested_binary;
 use crate::command::{Result, TimedCommand, slowdown_factor};
 use crate::lab::{Lab, repository_root};
 use crate::runner::should_keep_lab;
@@ -79,8 +80,7 @@ pub struct OperatorDir {
 impl OperatorDir {
     /// Creates a directory with the lab's inventory as `cluster.toml` and an empty home directory.
     pub fn new(lab: &Lab) -> Result<Self> {
-        let binary = std::env::var_os("HACLUSTER_LAB_BINARY");
-        let binary = binary.map_or_else(|| PathBuf::from(env!("CARGO_BIN_EXE_hacluster")), PathBuf::from);
+        let binary = tested_binary()?;
         let dir = tempfile::Builder::new()
             .prefix("hacluster-drill-")
             .disable_cleanup(should_keep_lab())
@@ -92,15 +92,6 @@ impl OperatorDir {
         Ok(workdir)
     }
 
-    /// Copies `secrets.toml` from the directory in `HACLUSTER_LAB_FROM`, which belongs to an
-    /// earlier run that kept its lab and snapshot. Returns whether the variable is set.
-    pub fn import_kept_lab_secrets(&self) -> Result<bool> {
-        let Some(other) = std::env::var_os("HACLUSTER_LAB_FROM") else { return Ok(false) };
-        let from = Path::new(&other).join("secrets.toml");
-        fs::copy(&from, self.path("secrets.toml")).map_err(|e| format!("{}: {e}", from.display()))?;
-        Ok(true)
-    }
-
     /// Resets `cluster.toml` to the lab's inventory, which discards the edits of drills.
     pub fn write_inventory(&self, lab: &Lab) -> Result {
         let text = read(&repository_root().join(INVENTORY))?;
@@ -109,16 +100,6 @@ impl OperatorDir {
         let text =
             insertions.iter().fold(text, |text, (line, extra)| text.replace(line, &format!("{line}{extra}")));
         self.write("cluster.toml", &text).map(drop)
-    }
-
-    /// Discards what drills have changed in the configuration, so that it matches hosts restored from a snapshot.
-    pub fn revert(&self, lab: &Lab, secrets: &str) -> Result {
-        for path in ["playbooks", "templates"].map(|name| self.path(name)).iter().filter(|path| path.exists())
-        {
-            fs::remove_dir_all(path).map_err(|error| format!("{}: {error}", path.display()))?;
-        }
-        self.write("secrets.toml", secrets)?;
-        self.write_inventory(lab)
     }
 
     /// Creates the directory of a second operator, with the same `cluster.toml` and `secrets.toml`
@@ -135,8 +116,9 @@ impl OperatorDir {
     /// named after the path of `cluster.toml`.
     pub fn journal_dir(&self) -> Result<PathBuf> {
         let state = self.path("state/hacluster");
-        let entry = fs::read_dir(&state).ok().and_then(|mut entries| entries.next()?.ok());
-        entry.map(|own| own.path().join("cold/runs")).ok_or(format!("{} has no journals", state.display()))
+        let only_entry = |dir: &Path| Some(fs::read_dir(dir).ok()?.next()?.ok()?.path());
+        let cluster = only_entry(&state).and_then(|inventory| only_entry(&inventory));
+        cluster.map(|dir| dir.join("runs")).ok_or(format!("{} has no journals", state.display()))
     }
 
     pub fn path(&self, name: &str) -> PathBuf {

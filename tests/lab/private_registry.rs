@@ -13,17 +13,25 @@ pub const PASSWORD: &str = r#"pull: "only" #4711\"#;
 /// Starts the registry and makes the nodes trust its CA. containerd reads the trust store only
 /// once, so this must precede the start of K3s.
 pub fn start(stage: &Stage) -> Result {
-    stage.lab.run(seconds(600), &["packages", "docker-registry", "apache2-utils"])?;
     let tls = TestCertificate::new(&stage.workdir.path(""), "registry", &format!("IP:{}", address("nas")))?;
     let (pem, ca) = (read(&tls.certificate)? + &read(&tls.key)?, read(&tls.ca_file)?);
-    stage.lab.sh("nas", &format!("cat >/etc/lab-registry.pem <<'END'\n{pem}END"))?;
-    stage.lab.sh("nas", &format!("cat >/etc/lab-registry-ca.crt <<'END'\n{ca}END"))?;
-    let install = format!("PASSWORD='{PASSWORD}'\n{}", include_str!("private_registry.sh"));
-    stage.lab.try_sh("nas", seconds(300), &install)?.ok()?;
+    stage.workdir.write("registry.pem", &pem)?;
+    install(stage)?;
     let trust = format!(
         "cat >/usr/local/share/ca-certificates/registry.crt <<'END'\n{ca}END\nupdate-ca-certificates"
     );
     stage.lab.on_all(&NODES, &trust).map(drop)
+}
+
+/// Installs the registry on the NAS, with the certificate that `start` has created.
+pub fn install(stage: &Stage) -> Result {
+    stage.lab.run(seconds(600), &["packages", "docker-registry", "apache2-utils"])?;
+    for name in ["registry.pem", "registry-ca.crt"] {
+        let text = read(&stage.workdir.path(name))?;
+        stage.lab.sh("nas", &format!("cat >/etc/lab-{name} <<'END'\n{text}END"))?;
+    }
+    let script = format!("PASSWORD='{PASSWORD}'\n{}", include_str!("private_registry.sh"));
+    stage.lab.try_sh("nas", seconds(300), &script)?.ok().map(drop)
 }
 
 /// Uploads node1's image `source` to the registry as `target`. No node has an image of that name

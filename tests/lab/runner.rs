@@ -1,32 +1,23 @@
-//! Runs drills in order, with one thread for each parallel lab, and collects and reports their
-//! results.
+//! Runs drills in one or more labs, and collects and reports their results.
 
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::artifacts;
-use crate::command::Result;
-use crate::lab::can_run_containers;
+use crate::command::{Result, slowdown_factor};
+use crate::fixture::StartState;
+use crate::lab::is_vagrant;
 use crate::matrix;
-use crate::measurements;
 use crate::observed::{self, run_with_checks};
+use crate::plan::RunPlan;
 use crate::priority::RaisedPriority;
 use crate::progress;
-use crate::stage::{Stage, StartState};
+use crate::queue::Queue;
+use crate::run_record::{DrillRecord, Verdict};
+use crate::stage::Stage;
 use crate::table::{self, verdict_label};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tier {
-    /// The drill runs in every CI run.
-    Quick,
-    /// The drill is slow, so it runs only if the full tier is selected.
-    Full,
-    /// The drill belongs to the full tier, and needs a machine whose lab hosts can run containers.
-    Pods,
-    /// The drill runs only if `HACLUSTER_LAB_ARTIFACTS` provides the required programs.
-    Artifacts,
-}
+use crate::tier::Tier;
 
 /// An end-to-end test scenario that runs on real hosts.
 #[derive(Debug, Clone, Copy)]
@@ -45,26 +36,23 @@ pub struct Drill {
     pub run: fn(&mut Stage) -> Result<String>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
-    Passed,
-    Failed,
-    Skipped,
-}
-
 /// The outcome of one drill, which is one row of the results table.
 pub struct DrillResult {
     pub drill: Drill,
     pub summary: String,
-    pub took: Duration,
-    pub verdict: Verdict,
-    /// The named measurements in seconds, for `docs/reference/guarantees.md`.
-    pub measurements: Vec<(&'static str, f64)>,
+    pub record: DrillRecord,
 }
 
 impl DrillResult {
-    fn not_run(drill: Drill, verdict: Verdict, summary: String) -> Self {
-        Self { drill, summary, took: Duration::ZERO, verdict, measurements: Vec::new() }
+    pub fn skipped(drill: Drill, reason: &str) -> Self {
+        let record = DrillRecord {
+            verdict: Verdict::Skipped,
+            setup_seconds: 0.0,
+            run_seconds: 0.0,
+            slowdown: slowdown_factor(),
+            measurements: BTreeMap::new(),
+        };
+        Self { drill, summary: reason.to_owned(), record }
     }
 }
 
@@ -83,108 +71,85 @@ pub fn coverage_problems(drills: &[Drill]) -> Vec<String> {
     problems
 }
 
-/// Runs each list of drills in a separate lab, skips the drills outside `tier`, and prints the
-/// results. Returns whether no drill failed.
-pub fn run_suite(lanes: &[Vec<Drill>], tier: Tier, is_full_run: bool) -> bool {
+/// Runs the drills of `plan`, and prints the results. Returns whether no drill failed.
+pub fn run_suite(mut plan: RunPlan) -> Result<bool> {
     let start = Instant::now();
-    let _priority = (tier == Tier::Full).then(RaisedPriority::acquire);
-    let stages: Result<Vec<_>> = (0..lanes.len()).map(Stage::new).collect();
-    let results = match stages {
-        Ok(stages) => run_lanes_in_parallel(stages, lanes, tier),
-        Err(error) => {
-            eprintln!("lab suite: {error}");
-            return false;
-        }
-    };
+    let _priority = (Tier::of_run() != Tier::Quick).then(RaisedPriority::acquire);
+    let mut results = std::mem::take(&mut plan.settled);
+    if !plan.alone.is_empty() || !plan.shared.is_empty() || !plan.last.is_empty() {
+        results.extend(run_in_labs(&plan)?);
+    }
     table::print_drills(&results);
-    table::print_cases(&results, is_full_run);
-    let count = |verdict| results.iter().filter(|r| r.verdict == verdict).count();
+    table::print_cases(&results, plan.is_whole_tier && Tier::of_run() == Tier::Full);
+    progress::publish(&results)?;
+    let count = |verdict| results.iter().filter(|result| result.record.verdict == verdict).count();
     let (passed, failed, skipped) = (count(Verdict::Passed), count(Verdict::Failed), count(Verdict::Skipped));
     println!("\nlab suite: {:.0} s", start.elapsed().as_secs_f64());
     println!("{passed} passed, {failed} failed, {skipped} skipped");
-    failed == 0
+    Ok(failed == 0)
 }
 
-fn run_lanes_in_parallel(stages: Vec<Stage>, lanes: &[Vec<Drill>], tier: Tier) -> Vec<DrillResult> {
+fn run_in_labs(plan: &RunPlan) -> Result<Vec<DrillResult>> {
+    let mut stages = (0..plan.lab_count).map(Stage::new).collect::<Result<Vec<_>>>()?;
+    let mut results: Vec<_> = plan.alone.iter().map(|drill| run_drill(&mut stages[0], *drill)).collect();
+    let queue = &Queue::new(plan.shared.clone());
     thread::scope(|scope| {
-        let lanes = stages.into_iter().zip(lanes);
-        let jobs: Vec<_> =
-            lanes.map(|(stage, drills)| scope.spawn(move || run_lane(stage, drills, tier))).collect();
+        let start = |stage| scope.spawn(move || run_lab(stage, queue, &plan.last));
+        let jobs: Vec<_> = stages.into_iter().map(start).collect();
         // A panic inside a drill has already become its result. Any other panic is propagated,
         // because results would be missing.
-        jobs.into_iter().flat_map(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
-    })
+        results
+            .extend(jobs.into_iter().flat_map(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic))));
+    });
+    Ok(results)
 }
 
-/// Runs drills in sequence in one lab, and then shuts the lab down unless it is to be kept.
-fn run_lane(mut stage: Stage, drills: &[Drill], tier: Tier) -> Vec<DrillResult> {
-    let mut earlier: Vec<_> = drills.iter().map(|drill| progress::earlier_pass(drill.name)).collect();
-    // The last drill of a lane inspects the output of the others, so it runs again if any of them runs.
-    let runs =
-        |(drill, pass): (&Drill, &Option<String>)| pass.is_none() && skip_reason(drill, tier).is_none();
-    if drills.iter().zip(&earlier).any(runs) {
-        earlier[drills.len() - 1] = None;
+/// Runs drills from the queue and then those of `last`, and shuts the lab down unless it is to be kept.
+fn run_lab(mut stage: Stage, queue: &Queue, last: &[Drill]) -> Vec<DrillResult> {
+    let mut results = Vec::new();
+    while let Some(drill) = queue.take(stage.state()) {
+        results.push(run_drill(&mut stage, drill));
     }
-    let run = |(drill, pass): (&Drill, Option<String>)| match pass {
-        Some(summary) => {
-            DrillResult::not_run(*drill, Verdict::Passed, format!("in an earlier run: {summary}"))
-        }
-        None => run_drill(&mut stage, *drill, tier),
-    };
-    let results = drills.iter().zip(earlier).map(run).collect();
+    results.extend(last.iter().map(|drill| run_drill(&mut stage, *drill)));
     if should_keep_lab() {
         println!("the lab stays up (HACLUSTER_LAB_KEEP=1); end it with tests/lab/lab down");
         println!("its cluster.toml and secrets.toml: {}", stage.workdir.path("").display());
-    } else if let Err(error) = stage.lab.down() {
+    } else if let Err(error) = stage.shut_down() {
         eprintln!("the lab did not go down: {error}");
     }
     results
 }
 
-fn run_drill(stage: &mut Stage, drill: Drill, tier: Tier) -> DrillResult {
-    if let Some(summary) = skip_reason(&drill, tier).map(str::to_owned) {
-        return DrillResult::not_run(drill, Verdict::Skipped, summary);
-    }
-    let earlier_error = stage.setup_error().map(str::to_owned);
-    let before = Instant::now();
+fn run_drill(stage: &mut Stage, drill: Drill) -> DrillResult {
+    let was_reported = stage.is_broken(drill.start_state);
+    let start = Instant::now();
     let prepared = catch_panic(|| stage.prepare(drill.start_state, drill.modifies_hosts));
-    let waited = before.elapsed();
+    let setup_seconds = rounded(start.elapsed());
     let start = Instant::now();
     let result = match prepared {
         Ok(()) => catch_panic(|| run_with_checks(stage, &drill)),
         Err(error) => Err(format!("could not be prepared: {error}")),
     };
-    let took = start.elapsed();
+    let run_seconds = rounded(start.elapsed());
     let (verdict, summary) = match result {
         Ok(summary) => (Verdict::Passed, summary),
-        Err(error) => handle_error(stage, drill.name, &error, earlier_error.is_none()),
+        Err(error) => handle_error(stage, drill.name, &error, !was_reported),
     };
     if drill.modifies_hosts || verdict != Verdict::Passed {
         stage.mark_modified();
     }
-    println!(
-        "{} {} ({:.1} s, prepared in {:.1} s): {summary}",
-        verdict_label(verdict),
-        drill.name,
-        took.as_secs_f64(),
-        waited.as_secs_f64()
-    );
-    let row =
-        DrillResult { drill, summary, took, verdict, measurements: std::mem::take(&mut stage.measurements) };
-    progress::record(drill.name, verdict == Verdict::Passed, &row.summary)
-        .and(measurements::record(&row))
-        .unwrap_or_else(|error| eprintln!("not recorded: {error}"));
-    row
+    let label = verdict_label(verdict);
+    println!("{label} {} ({run_seconds:.1} s, prepared in {setup_seconds:.1} s): {summary}", drill.name);
+    let measurements = std::mem::take(&mut stage.measurements);
+    let record =
+        DrillRecord { verdict, setup_seconds, run_seconds, slowdown: slowdown_factor(), measurements };
+    let result = DrillResult { drill, summary, record };
+    progress::append(&result).unwrap_or_else(|error| eprintln!("not recorded: {error}"));
+    result
 }
 
-/// Returns the reason why `drill` is skipped in a run of `tier`, or `None` if it runs.
-fn skip_reason(drill: &Drill, tier: Tier) -> Option<&'static str> {
-    match drill.tier {
-        Tier::Full | Tier::Pods if tier == Tier::Quick => Some("full tier only"),
-        Tier::Pods if !can_run_containers() => Some("pods need container hosts on a machine with cgroup v1"),
-        Tier::Artifacts if artifacts::directory().is_none() => Some("no HACLUSTER_LAB_ARTIFACTS"),
-        _ => None,
-    }
+fn rounded(duration: Duration) -> f64 {
+    (duration.as_secs_f64() * 10.0).round() / 10.0
 }
 
 /// Returns the verdict and summary of a drill that ended with an error, and prints diagnostics for
@@ -192,8 +157,8 @@ fn skip_reason(drill: &Drill, tier: Tier) -> Option<&'static str> {
 fn handle_error(stage: &Stage, name: &str, error: &str, should_report: bool) -> (Verdict, String) {
     // `tests/lab/lib/vagrant.sh` prints this message for an operation that Vagrant does not
     // support.
-    if let Some(unsupported) = error.lines().find(|line| line.starts_with("lab: Vagrant's machines have no "))
-    {
+    let unsupported = error.lines().find(|line| line.starts_with("lab: Vagrant's machines have no "));
+    if let Some(unsupported) = unsupported.filter(|_| is_vagrant()) {
         return (Verdict::Skipped, unsupported.to_owned());
     }
     if should_report {

@@ -99,9 +99,10 @@ impl SecretScanner {
         self.samples.fetch_add(1, Ordering::Relaxed);
         let previous = std::mem::take(&mut *lock(&self.searched));
         for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
-            for &part in secret_free_parts(&process.path()) {
+            for part in ["cmdline", "environ"] {
                 let Ok(bytes) = fs::read(process.path().join(part)) else { continue };
-                let bytes = if part == "environ" { without_intended_secrets(&bytes) } else { bytes };
+                let bytes =
+                    if part == "environ" { without_intended_secrets(&process.path(), &bytes) } else { bytes };
                 let text = (patterns.count(), bytes);
                 let is_clean = text.1.is_empty() || previous.contains(&text);
                 let found = if is_clean {
@@ -206,22 +207,37 @@ impl SecretScanner {
     }
 }
 
-/// Returns the files in a process's `/proc` directory that must not contain a secret. A Docker container or a pod
-/// receives its secrets in environment variables.
-fn secret_free_parts(process: &Path) -> &'static [&'static str] {
+/// The variables in which an application's container is documented to receive secrets, and the one in which the
+/// test application passes its password to psql.
+const CONTAINER_SECRETS: [&str; 7] = [
+    "DATABASE_URL",
+    "DATABASE_DIRECT_URL",
+    "DATABASE_READ_URL",
+    "REDIS_URL",
+    "REDIS_URLS",
+    "REDIS_PASSWORD",
+    "PGPASSWORD",
+];
+
+/// The Redis exporter accepts its own login only in a variable or an argument.
+const HOST_SECRETS: [&str; 1] = ["REDIS_EXPORTER_BASIC_AUTH_PASSWORD"];
+
+fn is_in_container(process: &Path) -> bool {
     let cgroups = fs::read_to_string(process.join("cgroup")).unwrap_or_default();
-    let is_container = ["/docker/", "/docker-", "/kubepods"].iter().any(|group| {
-        // The lab itself may run in a container.
-        cgroups.matches(group).count() > OWN_CGROUPS.matches(group).count()
-    });
-    if is_container { &["cmdline"] } else { &["cmdline", "environ"] }
+    // The lab itself may run in a container.
+    let is_below = |group: &&str| cgroups.matches(group).count() > OWN_CGROUPS.matches(group).count();
+    ["/docker/", "/docker-", "/kubepods"].iter().any(is_below)
 }
 
 /// Removes from a process's environment the variables that are documented to hold a secret.
-fn without_intended_secrets(environment: &[u8]) -> Vec<u8> {
-    // The Redis exporter accepts its own login only in a variable or an argument.
-    let variables = environment.split_inclusive(|byte| *byte == 0);
-    let others = variables.filter(|variable| !variable.starts_with(b"REDIS_EXPORTER_BASIC_AUTH_PASSWORD="));
+fn without_intended_secrets(process: &Path, environment: &[u8]) -> Vec<u8> {
+    let intended: &[&str] = if is_in_container(process) { &CONTAINER_SECRETS } else { &HOST_SECRETS };
+    let is_intended = |variable: &[u8]| {
+        intended
+            .iter()
+            .any(|name| variable.strip_prefix(name.as_bytes()).is_some_and(|rest| rest.starts_with(b"=")))
+    };
+    let others = environment.split_inclusive(|byte| *byte == 0).filter(|variable| !is_intended(variable));
     others.collect::<Vec<_>>().concat()
 }
 

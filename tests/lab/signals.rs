@@ -12,7 +12,7 @@ use crate::runner::should_keep_lab;
 
 /// Installs a handler for SIGINT, SIGTERM and SIGHUP that terminates all commands, shuts down the
 /// labs unless they are to be kept, and exits with status 130.
-pub fn install_handler(lane_count: usize) {
+pub fn install_handler(lab_count: usize) {
     thread::spawn(move || {
         let Ok(runtime) = Builder::new_current_thread().enable_all().build() else { return };
         runtime.block_on(async {
@@ -31,8 +31,8 @@ pub fn install_handler(lane_count: usize) {
         eprintln!("interrupted");
         terminate_all();
         if !should_keep_lab() {
-            for lane in 0..lane_count {
-                let _ = Lab::new(lane).down();
+            for number in 0..lab_count {
+                let _ = Lab::new(number).down();
             }
         }
         exit(130);

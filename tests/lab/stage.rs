@@ -1,49 +1,24 @@
 //! The environment in which a drill runs: the lab, the operator's directory, and the state of the
 //! hosts. Brings the hosts into each drill's start state, from a snapshot if possible.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::artifacts;
 use crate::cluster::ClusterClient;
 use crate::command::{Output, Result};
-use crate::lab::{HOSTS, HostOs, Lab, can_run_containers, seconds};
+use crate::fixture::{Fixture, StartState};
+use crate::lab::{HOSTS, HostOs, Lab, is_vagrant, seconds};
 use crate::observed::OutageLimits;
 use crate::operator_dir::{OperatorDir, Secrets, read};
 use crate::secret_scanner::SecretScanner;
 
-/// The state of the hosts at the start of a drill.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StartState {
-    /// Freshly installed hosts.
-    Fresh,
-    /// Freshly installed hosts that can run containers, if this machine supports that.
-    FreshWithContainers,
-    /// Freshly installed Debian 12 hosts.
-    Bookworm,
-    /// The whole inventory has been applied and the cluster is healthy.
-    Applied,
-    /// Like `Applied`, with synchronous replication: a write is acknowledged only after a standby
-    /// has it.
-    Synchronous,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum HostState {
-    Unknown,
-    Fresh,
-    Applied,
-    /// A drill has changed the hosts, so they must be restored or reset before the next drill.
-    Modified,
-}
-
-/// The edits that enable synchronous replication. Each pair is a line of the lab's inventory and
-/// the line to insert after it. The NAS may become the primary only with asynchronous replication.
-const SYNCHRONOUS_SETTINGS: [(&str, &str); 2] =
-    [("preset  = \"fast\"", "synchronous = true"), ("etcd_members = 2", "failover_priority = 0")];
 /// The timeout of a hacluster command. It allows for a first `apply` on two cores, half of which is
 /// spent installing packages on four hosts.
 pub const APPLY_TIMEOUT: Duration = Duration::from_mins(7);
+
+/// The operator's files that belong to a snapshot of the hosts.
+const SNAPSHOT_FILES: [&str; 2] = ["cluster.toml", "secrets.toml"];
 
 /// The environment that consecutive drills share: a lab, an operator's directory and a secret
 /// scanner.
@@ -55,194 +30,167 @@ pub struct Stage {
     /// The outages that the current drill allows.
     pub outage_limits: OutageLimits,
     /// The named measurements of the current drill, in seconds.
-    pub measurements: Vec<(&'static str, f64)>,
-    host_state: HostState,
-    /// The configuration that was applied last: `Applied` or `Synchronous`.
-    applied: StartState,
-    /// The start states for which a snapshot exists.
-    snapshots: Vec<StartState>,
-    /// The contents of `secrets.toml` when the last snapshot was taken.
-    snapshot_secrets: String,
-    /// The error from a failed attempt to create the cluster. Once it is set, no drill tries again.
-    setup_error: Option<String>,
+    pub measurements: BTreeMap<String, Vec<f64>>,
+    /// The state of the hosts, or `None` if a drill has changed them.
+    state: Option<StartState>,
+    /// Whether this run has started the lab. Until then, it may hold the leftovers of a demo or a crashed run.
+    is_up: bool,
+    /// The contents of `SNAPSHOT_FILES` for each fixture that has a snapshot.
+    snapshots: BTreeMap<StartState, Vec<String>>,
+    /// The errors of the fixtures that could not be built. No drill tries to build them again.
+    broken_fixtures: BTreeMap<StartState, String>,
     /// The output of the most recent hacluster command.
     pub last_output: Option<Output>,
 }
 
 impl Stage {
-    /// Prepares this machine and creates the drill environment for the lab with the number `lane`.
-    pub fn new(lane: usize) -> Result<Self> {
-        let lab = Lab::new(lane);
+    /// Prepares this machine and creates the drill environment for the lab with this number.
+    pub fn new(number: usize) -> Result<Self> {
+        let lab = Lab::new(number);
         lab.run(seconds(900), &["prepare"])?;
-        let workdir = OperatorDir::new(&lab)?;
-        let has_snapshot = lane == 0 && workdir.import_kept_lab_secrets()?;
         Ok(Self {
-            snapshot_secrets: if has_snapshot { read(&workdir.path("secrets.toml"))? } else { String::new() },
+            workdir: OperatorDir::new(&lab)?,
             lab,
-            workdir,
             scanner: SecretScanner::start(),
             outage_limits: OutageLimits::default(),
-            measurements: Vec::new(),
-            host_state: if has_snapshot { HostState::Modified } else { HostState::Unknown },
-            applied: StartState::Applied,
-            snapshots: if has_snapshot { vec![StartState::Applied] } else { Vec::new() },
-            setup_error: None,
+            measurements: BTreeMap::new(),
+            state: None,
+            is_up: false,
+            snapshots: BTreeMap::new(),
+            broken_fixtures: BTreeMap::new(),
             last_output: None,
         })
     }
 
-    /// Returns the error that prevented the creation of the cluster, if any.
-    pub fn setup_error(&self) -> Option<&str> {
-        self.setup_error.as_deref()
+    /// Returns the state of the hosts, unless a drill has changed them.
+    pub fn state(&self) -> Option<StartState> {
+        self.state
+    }
+
+    pub fn is_broken(&self, fixture: StartState) -> bool {
+        self.broken_fixtures.contains_key(&fixture)
     }
 
     /// Records that the hosts are no longer in the state that the last `prepare` produced.
     pub fn mark_modified(&mut self) {
-        if self.host_state != HostState::Unknown {
-            self.host_state = HostState::Modified;
-        }
+        self.state = None;
     }
 
-    /// Starts spare hosts. The next drill gets a new lab, so that it does not see them.
+    /// Records that a drill has applied the lab's inventory, so that the next drills can use the cluster.
+    pub fn mark_applied(&mut self) {
+        self.state = Some(StartState::Applied);
+    }
+
+    /// Starts spare hosts. The next drill does not see them.
     pub fn add_hosts(&mut self, hosts: &[&str]) -> Result {
-        self.host_state = HostState::Unknown;
+        self.mark_modified();
         self.lab.control(&[&["up"], hosts].concat()).map(drop)
     }
 
     /// Brings the hosts into a drill's start state, and takes a snapshot if the drill may modify
     /// them.
     pub fn prepare(&mut self, state: StartState, modifies_hosts: bool) -> Result {
-        self.use_os(match state {
-            StartState::Bookworm => HostOs::Bookworm,
-            StartState::FreshWithContainers if artifacts::directory().is_some() || can_run_containers() => {
-                HostOs::TrixieWithContainers
-            }
-            _ => HostOs::Trixie,
-        });
-        if matches!(state, StartState::Fresh | StartState::FreshWithContainers | StartState::Bookworm) {
-            return self.reset_hosts();
-        }
-        if let Some(error) = &self.setup_error {
+        self.last_output = None;
+        let Some(fixture) = state.fixture() else { return self.renew_hosts(state) };
+        if let Some(error) = self.broken_fixtures.get(&state) {
             return Err(error.clone());
         }
-        match self.host_state {
-            HostState::Applied => {}
-            HostState::Modified if !self.snapshots.is_empty() => self.restore(state)?,
-            _ => {
-                if self.host_state != HostState::Fresh {
-                    self.reset_hosts()?;
-                }
-                self.apply().inspect_err(|error| self.setup_error = Some(summarize_setup_error(error)))?;
+        if self.state != Some(state) {
+            if self.snapshots.contains_key(&state) {
+                self.restore(state, &fixture)?;
+            } else {
+                self.build(state, &fixture)?;
             }
         }
-        // A drill that covers cases of the fault matrix normally undoes its changes, but needs a
-        // snapshot in case it fails.
-        let needs_snapshot = modifies_hosts || state == StartState::Synchronous;
-        if needs_snapshot && self.snapshots.is_empty() {
-            self.switch_replication(StartState::Applied)?;
-            self.take_snapshot()?;
+        if modifies_hosts && !self.snapshots.contains_key(&state) {
+            self.take_snapshot(state, &fixture)?;
         }
-        self.switch_replication(state)?;
-        if needs_snapshot && !self.snapshots.contains(&state) {
-            self.take_snapshot()?;
-        }
+        self.state = Some(state);
         if state == StartState::Synchronous {
-            self.cluster()?.wait_for_sync_standby("node1").map(drop)
-        } else {
-            Ok(())
+            self.cluster()?.wait_for_sync_standby("node1")?;
         }
-    }
-
-    fn switch_replication(&mut self, state: StartState) -> Result {
-        if self.applied == state {
-            return Ok(());
-        }
-        self.edit_replication_settings(state)?;
-        self.apply()?;
-        self.applied = state;
         Ok(())
     }
 
-    /// Edits `cluster.toml` to switch from the other replication mode to the one that `state`
-    /// requires.
-    fn edit_replication_settings(&self, state: StartState) -> Result {
-        SYNCHRONOUS_SETTINGS.into_iter().try_for_each(|(without, extra)| {
-            let with = format!("{without}\n{extra}");
-            let (from, to) =
-                if state == StartState::Synchronous { (without, &*with) } else { (&*with, without) };
-            self.workdir.edit(from, to)
+    fn build(&mut self, state: StartState, fixture: &Fixture) -> Result {
+        self.prepare(fixture.parent, true)?;
+        self.mark_modified();
+        (fixture.build)(self).inspect_err(|error| {
+            let summary =
+                format!("no fixture {}: {}", fixture.name, error.lines().next().unwrap_or_default());
+            self.broken_fixtures.insert(state, summary);
         })
     }
 
-    /// Selects the operating system of the hosts. A change requires new hosts, so existing
-    /// snapshots are no longer usable.
-    fn use_os(&mut self, os: HostOs) {
-        if self.lab.os != os {
+    /// Scans the journals of the hosts, which are about to be discarded, and selects the system of the next ones.
+    fn leave_hosts(&mut self, next: HostOs) {
+        if self.is_up {
             self.scanner.scan_journals(&self.lab);
-            self.lab.os = os;
-            self.host_state = HostState::Unknown;
         }
+        self.mark_modified();
+        self.lab.os = next;
     }
 
-    fn reset_hosts(&mut self) -> Result {
-        if ![HostState::Unknown, HostState::Fresh].contains(&self.host_state) {
-            self.scanner.scan_journals(&self.lab);
+    fn renew_hosts(&mut self, state: StartState) -> Result {
+        // Hosts that run containers need another kind of store, and Vagrant's snapshots end with their machines.
+        let oses = [self.lab.os, state.host_os()];
+        let can_keep_snapshots = self.is_up && !is_vagrant() && !oses.contains(&HostOs::TrixieWithContainers);
+        self.leave_hosts(state.host_os());
+        if can_keep_snapshots {
+            self.lab.control(&["clear"])?;
+        } else {
+            self.shut_down()?;
         }
-        if self.host_state == HostState::Unknown || !self.snapshots.is_empty() {
-            // Remove the leftovers of a demo or a crashed run, and the snapshots, which are layered
-            // on one another.
-            self.lab.down()?;
-            self.lab.up()?;
-        } else if self.host_state != HostState::Fresh {
-            self.lab.control(&["latency", "off"])?;
-            self.lab.control(&["isolate", "off"])?;
-            self.lab.control(&[&["reset"][..], &HOSTS].concat())?;
-        }
+        self.lab.up()?;
+        self.is_up = true;
         // A new cluster gets new secrets. An old CA would also work with new hosts, but a ledger
         // without its secrets is an error by design.
         self.workdir = OperatorDir::new(&self.lab)?;
-        self.applied = StartState::Applied;
-        self.snapshots.clear();
-        self.host_state = HostState::Fresh;
         Ok(())
+    }
+
+    /// Removes the lab with its snapshots.
+    pub fn shut_down(&mut self) -> Result {
+        (self.state, self.is_up) = (None, false);
+        self.snapshots.clear();
+        self.lab.down().map(drop)
     }
 
     /// Runs `apply` and waits until the cluster is healthy.
     pub fn apply(&mut self) -> Result<Output> {
         let output = self.expect(0, &["apply", "--auto-approve"])?;
         self.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
-        self.host_state = HostState::Applied;
         Ok(output)
     }
 
-    fn take_snapshot(&mut self) -> Result {
-        self.scanner.scan_journals(&self.lab);
-        self.host_state = HostState::Modified;
+    fn take_snapshot(&mut self, state: StartState, fixture: &Fixture) -> Result {
+        self.mark_modified();
         self.lab.control(&["off"])?;
-        self.lab.control(&["snapshot", snapshot_name(self.applied)])?;
-        self.snapshots.push(self.applied);
-        self.snapshot_secrets = read(&self.workdir.path("secrets.toml"))?;
+        self.lab.control(&["snapshot", fixture.name])?;
+        let files = SNAPSHOT_FILES.iter().map(|name| read(&self.workdir.path(name)));
+        self.snapshots.insert(state, files.collect::<Result<_>>()?);
         self.boot()
     }
 
-    /// Restores the snapshot of `state`, or the `Applied` snapshot if `state` has none.
-    fn restore(&mut self, state: StartState) -> Result {
-        self.scanner.scan_journals(&self.lab);
-        let state = if self.snapshots.contains(&state) { state } else { StartState::Applied };
-        self.lab.control(&["restore", snapshot_name(state)])?;
-        self.workdir.revert(&self.lab, &self.snapshot_secrets)?;
-        if state == StartState::Synchronous {
-            self.edit_replication_settings(state)?;
+    fn restore(&mut self, state: StartState, fixture: &Fixture) -> Result {
+        self.leave_hosts(state.host_os());
+        self.lab.control(&["restore", fixture.name])?;
+        self.workdir = OperatorDir::new(&self.lab)?;
+        for (name, text) in SNAPSHOT_FILES.iter().zip(&self.snapshots[&state]) {
+            self.workdir.write(name, text)?;
         }
-        self.applied = state;
         self.boot()
     }
 
-    fn boot(&mut self) -> Result {
+    fn boot(&self) -> Result {
         self.lab.control(&["boot"])?;
-        self.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
-        self.host_state = HostState::Applied;
-        Ok(())
+        self.cluster()?.wait_healthy(&HOSTS, seconds(90)).map(drop)
+    }
+
+    /// Records a measurement in seconds under the name that `tests/promises.toml` uses for it. All samples of one
+    /// name must measure the same fault.
+    pub fn record_measurement(&mut self, name: &str, seconds: f64) {
+        self.measurements.entry(name.to_owned()).or_default().push((seconds * 100.0).round() / 100.0);
     }
 
     pub fn secrets(&self) -> Result<Secrets> {
@@ -254,13 +202,4 @@ impl Stage {
         let ca = self.workdir.write("ca.crt", &secrets.ca_pem)?;
         Ok(ClusterClient::new(self.lab.clone(), ca, secrets.value("etcd.root")?.to_owned()))
     }
-}
-
-/// Returns the name of the snapshot for a start state.
-fn snapshot_name(state: StartState) -> &'static str {
-    if state == StartState::Synchronous { "synchronous" } else { "applied" }
-}
-
-fn summarize_setup_error(error: &str) -> String {
-    format!("no cluster: {}", error.lines().next().unwrap_or_default())
 }

@@ -1,7 +1,8 @@
 //! Generates and checks `docs/reference/support.md` from `tests/support.toml` and the list of drills.
 //!
-//! The rows name only tests. Each level is derived from the tiers of those tests, so the page cannot claim
-//! more than the suite runs. `HACLUSTER_CASES=update cargo test --test lab -- support-table` rewrites the page.
+//! The rows name only tests. Each level is derived from the tiers of those tests, and each result from the recorded
+//! run of the full tier, so the page cannot claim more than the suite has shown.
+//! `HACLUSTER_CASES=update cargo test --test lab -- support-table` rewrites the page.
 
 use std::fs;
 
@@ -9,18 +10,21 @@ use hacluster::release::RELEASES;
 use serde::Deserialize;
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::repository_root;
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::StartState;
+use crate::run_record::{RunRecord, Verdict};
+use crate::runner::Drill;
+use crate::tier::Tier;
 
 pub const TEST_NAME: &str = "support-table";
 const PAGE: &str = "docs/reference/support.md";
 
 const PAGE_HEADER: &str = "# Support levels
 
-This page shows how each component and operating system is tested. It is generated from `tests/support.toml` and the tiers
-of the [drills](../../CONTRIBUTING.md#the-lab).
+This page shows how each component and operating system is tested. It is generated from `tests/support.toml` and from one
+run of the [drills](../../CONTRIBUTING.md#the-lab) at one commit. RUN
+The column *Result* names the drills that failed in that run, and those that it did not include.
 
 | Level | Meaning |
 |---|---|
@@ -61,9 +65,11 @@ pub fn check(drills: &[Drill]) -> Result {
         toml::from_str(&text).map_err(|error| format!("tests/support.toml: {error}"))?;
     check_playbooks(&table.component)?;
     check_systems(&table.system, drills)?;
-    let components = render_section("Components", "Component", &table.component, drills)?;
-    let systems = render_section("Operating systems", "System", &table.system, drills)?;
-    let (path, page) = (repository_root().join(PAGE), format!("{PAGE_HEADER}{components}{systems}"));
+    let run = RunRecord::read("full")?;
+    let header = PAGE_HEADER.replace("RUN", &run.describe());
+    let components = render_section("Components", "Component", &table.component, drills, &run)?;
+    let systems = render_section("Operating systems", "System", &table.system, drills, &run)?;
+    let (path, page) = (repository_root().join(PAGE), format!("{header}{components}{systems}"));
     if std::env::var("HACLUSTER_CASES").as_deref() == Ok("update") {
         fs::write(&path, &page).map_err(|error| format!("{PAGE}: {error}"))?;
     }
@@ -117,20 +123,26 @@ fn tier_of(test: &str, drills: &[Drill]) -> Result<Tier> {
     drill.map(|drill| drill.tier).ok_or_else(|| format!("tests/support.toml names the unknown drill {test}"))
 }
 
-fn render_section(heading: &str, subject: &str, rows: &[Row], drills: &[Drill]) -> Result<String> {
-    let rows = rows.iter().map(|row| render_row(row, drills)).collect::<Result<String>>()?;
+fn render_section(
+    heading: &str,
+    subject: &str,
+    rows: &[Row],
+    drills: &[Drill],
+    run: &RunRecord,
+) -> Result<String> {
+    let rows = rows.iter().map(|row| render_row(row, drills, run)).collect::<Result<String>>()?;
     Ok(format!(
-        "\n## {heading}\n\n| {subject} | Level | Tests with the real program | Tests with a stand-in | Notes |\n\
-         |---|---|---|---|---|\n{rows}"
+        "\n## {heading}\n\n| {subject} | Level | Result | Tests with the real program | Tests with a stand-in | Notes |\n\
+         |---|---|---|---|---|---|\n{rows}"
     ))
 }
 
-fn render_row(row: &Row, drills: &[Drill]) -> Result<String> {
+fn render_row(row: &Row, drills: &[Drill], run: &RunRecord) -> Result<String> {
     let tiers = |tests: &[String]| tests.iter().map(|test| tier_of(test, drills)).collect::<Result<Vec<_>>>();
     let (real, stand_in) = (tiers(&row.real)?, tiers(&row.stand_in)?);
     let level = if real.contains(&Tier::Quick) {
         "Real program in CI"
-    } else if real.contains(&Tier::Full) || real.contains(&Tier::Pods) {
+    } else if real.contains(&Tier::Full) || real.contains(&Tier::Repeated) {
         "Real program in the full tier"
     } else if stand_in.iter().any(|tier| *tier != Tier::Artifacts) {
         "Stand-in"
@@ -138,13 +150,37 @@ fn render_row(row: &Row, drills: &[Drill]) -> Result<String> {
         "Rendered only"
     };
     let (real, stand_in) = (render_tests(&row.real, &real), render_tests(&row.stand_in, &stand_in));
-    Ok(format!("| {} | {level} | {real} | {stand_in} | {} |\n", row.name, row.note))
+    let result = render_result(row, drills, run);
+    Ok(format!("| {} | {level} | {result} | {real} | {stand_in} | {} |\n", row.name, row.note))
+}
+
+/// Summarizes the verdicts of the row's drills that belong to the full tier.
+fn render_result(row: &Row, drills: &[Drill], run: &RunRecord) -> String {
+    let is_in_row = |drill: &&Drill| row.real.iter().chain(&row.stand_in).any(|name| name == drill.name);
+    let is_required = |drill: &&Drill| !matches!(drill.tier, Tier::Soak | Tier::Artifacts);
+    let with_verdict = |verdict: Verdict| -> Vec<String> {
+        let verdict_of =
+            |drill: &Drill| run.drills.get(drill.name).map_or(Verdict::Skipped, |record| record.verdict);
+        let found =
+            drills.iter().filter(is_in_row).filter(is_required).filter(|drill| verdict_of(drill) == verdict);
+        found.map(|drill| format!("`{}`", drill.name)).collect()
+    };
+    let [passed, failed, missing] = [Verdict::Passed, Verdict::Failed, Verdict::Skipped].map(with_verdict);
+    let parts = [
+        (&passed, format!("{} passed", passed.len())),
+        (&failed, format!("**failed:** {}", failed.join(", "))),
+        (&missing, format!("not run: {}", missing.join(", "))),
+    ];
+    let parts: Vec<String> =
+        parts.into_iter().filter(|(names, _)| !names.is_empty()).map(|(_, text)| text).collect();
+    parts.join("; ")
 }
 
 fn render_tests(tests: &[String], tiers: &[Tier]) -> String {
     let render = |(test, tier): (&String, &Tier)| match tier {
         Tier::Quick => format!("`{test}` (CI)"),
-        Tier::Full | Tier::Pods => format!("`{test}` (full)"),
+        Tier::Full | Tier::Repeated => format!("`{test}` (full)"),
+        Tier::Soak => format!("`{test}` (soak)"),
         Tier::Artifacts => format!("`{test}` (optional)"),
     };
     tests.iter().zip(tiers).map(render).collect::<Vec<_>>().join(", ")

@@ -2,12 +2,13 @@
 //! fault matrix.
 
 use crate::matrix::{Coverage, FaultCase, MATRIX};
-use crate::runner::{DrillResult, Verdict};
+use crate::run_record::Verdict;
+use crate::runner::DrillResult;
 
 /// Prints one row for each selected drill.
 pub fn print_drills(rows: &[DrillResult]) {
     let lines = rows.iter().map(|row| {
-        let result = verdict_label(row.verdict).trim().to_owned();
+        let result = verdict_label(row.record.verdict).trim().to_owned();
         [
             row.drill.name.to_owned(),
             row.drill.expected.to_owned(),
@@ -16,7 +17,7 @@ pub fn print_drills(rows: &[DrillResult]) {
             result,
         ]
     });
-    print_table(["drill", "expected", "seen", "seconds", "result"], lines.collect());
+    print_table(["drill", "expected", "seen", "set-up + run", "result"], lines.collect());
 }
 
 /// Prints the fault matrix cases that the drills in `rows` cover, or every case if `show_all` is
@@ -37,7 +38,7 @@ pub fn print_cases(rows: &[DrillResult], show_all: bool) {
             (Some(row), _) => [
                 format!("{}: {}", row.drill.name, row.summary),
                 format_duration(row),
-                verdict_label(row.verdict).trim().to_owned(),
+                verdict_label(row.record.verdict).trim().to_owned(),
             ],
             (None, Coverage::Drill) => [String::new(), String::new(), "not run".to_owned()],
             (None, Coverage::Test(name)) => [format!("test {name}"), String::new(), "unit test".to_owned()],
@@ -55,12 +56,12 @@ pub fn print_cases(rows: &[DrillResult], show_all: bool) {
         .collect::<Vec<_>>()
         .join(", ");
     let total = lines.len();
-    print_table(["case", "expected", "seen", "seconds", "result"], lines);
+    print_table(["case", "expected", "seen", "set-up + run", "result"], lines);
     println!("{total} of {} cases: {counted}", MATRIX.len());
 }
 
 fn format_duration(row: &DrillResult) -> String {
-    format!("{:.1}", row.took.as_secs_f64())
+    format!("{:.0} + {:.0}", row.record.setup_seconds, row.record.run_seconds)
 }
 
 pub fn verdict_label(verdict: Verdict) -> &'static str {
@@ -79,6 +80,6 @@ fn print_table(header: [&str; 5], lines: Vec<[String; 5]>) {
     let (first, second, third) = (width(0), width(1), width(2));
     println!();
     for [name, expected, summary, number, result] in &lines {
-        println!("{name:first$} | {expected:second$} | {summary:third$} | {number:>7} | {result}");
+        println!("{name:first$} | {expected:second$} | {summary:third$} | {number:>12} | {result}");
     }
 }

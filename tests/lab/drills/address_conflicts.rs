@@ -5,9 +5,11 @@
 use std::thread;
 
 use crate::command::{Result, TimedCommand, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, Lab, VIP, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "vip-occupied",

@@ -5,16 +5,18 @@ use std::thread::sleep;
 
 use super::init::install_ssh_key;
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{NODES, address, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "adopted",
+    name: "adopt-patroni",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::Fresh,
+    start_state: StartState::Bare,
     modifies_hosts: true,
     expected: "an existing cluster is adopted with no PostgreSQL restart or lost connection",
     run: adopts_without_restart,

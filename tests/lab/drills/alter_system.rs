@@ -1,9 +1,11 @@
 //! Tests that `apply` reverts `ALTER SYSTEM` and waits until the reload has taken effect.
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "alter-system-reverted",

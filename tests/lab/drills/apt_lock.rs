@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use super::interrupted::ensure_nothing_left;
 use crate::command::{Result, RunningCommand, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::seconds;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "apt-lock",

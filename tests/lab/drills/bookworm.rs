@@ -4,10 +4,12 @@
 use super::power::cut_power;
 use super::scanners::{DEBIAN_12, passes_ssh_audit};
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::plan_counts;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "debian-12",

@@ -5,9 +5,11 @@ use std::thread::sleep;
 use std::time::Instant;
 
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "boot-orders",
@@ -49,7 +51,12 @@ fn recovers_in_any_boot_order(stage: &mut Stage) -> Result<String> {
             .map_err(|error| format!("{}: {error}", order.join(", ")))?;
         let took = start.elapsed().as_secs_f64();
         ensure!(took <= MAX_RECOVERY_SECONDS, "{}: writes were down for {took:.0} s", order.join(", "));
-        stage.record_measurement("time to first write", took);
+        let name = if order.contains(&"nas") {
+            "time to first write"
+        } else {
+            "time to first write without the NAS"
+        };
+        stage.record_measurement(name, took);
         durations.push(format!("{took:.0}"));
         let late: Vec<&str> = HOSTS.into_iter().filter(|host| !order.contains(host)).collect();
         if !late.is_empty() {

@@ -7,10 +7,12 @@ use std::time::Duration;
 use super::components::add_user;
 use super::sentinel::enable_sentinel;
 use crate::command::{Result, TimedCommand, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, NODES, VIP, address, repository_root, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     Drill {

@@ -8,9 +8,11 @@ use std::fs;
 use std::time::Duration;
 
 use crate::command::{Output, Result, TimedCommand, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::{APPLY_TIMEOUT, Stage};
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "clock-skew",

@@ -1,12 +1,14 @@
 //! Tests that `switchover` and `reinit` prompt for confirmation only on a terminal.
 
 use crate::command::{Output, Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "members-confirmed",
+    name: "confirmation-prompts",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,

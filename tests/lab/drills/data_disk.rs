@@ -3,10 +3,12 @@
 //! Another member must take over, and the old primary must rejoin as a replica once space is freed.
 
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     let expected = "a failover without data loss; the old primary rejoins once it has space";

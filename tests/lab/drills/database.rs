@@ -2,16 +2,18 @@
 
 use crate::cluster::{VOTERS, string_field};
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, NODES, VIP};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "apply-fresh-hosts",
         cases: &[],
         tier: Tier::Quick,
-        start_state: StartState::Fresh,
+        start_state: StartState::Bare,
         modifies_hosts: false,
         expected: "exit 0, a healthy cluster",
         run: apply_to_fresh_hosts,
@@ -47,6 +49,7 @@ pub const DRILLS: &[Drill] = &[
 
 fn apply_to_fresh_hosts(stage: &mut Stage) -> Result<String> {
     let output = stage.apply()?;
+    stage.mark_applied();
     Ok(format!("exit 0 in {:.1} s", output.took.as_secs_f64()))
 }
 

@@ -2,9 +2,11 @@
 //! certificate and separate SSH hosts. `database_options/phases.sh` performs each phase as an operator.
 
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "database-options",

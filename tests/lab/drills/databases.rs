@@ -4,11 +4,13 @@
 //! plan or a server log.
 
 use crate::command::{Output, Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::{plan_counts, read};
-use crate::runner::{Drill, Tier};
+use crate::runner::Drill;
 use crate::sql::SqlClient;
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "declared-databases",

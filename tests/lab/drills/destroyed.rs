@@ -6,9 +6,11 @@
 use super::restored::{COUNT_ROWS, query_primary};
 use crate::bucket::S3Server;
 use crate::command::{Result, TimedCommand, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     Drill {
@@ -29,12 +31,12 @@ pub const DRILLS: &[Drill] = &[
         check_dumps,
     ),
     drill(
-        "destroyed",
+        "destroy-keeps-data",
         "no managed service, file or package remains; the next apply keeps every row",
         destroy_and_reapply,
     ),
     drill(
-        "etcd-forgot-all",
+        "etcd-data-lost",
         "apply creates a new etcd cluster, and PostgreSQL keeps every row",
         recover_from_etcd_loss,
     ),

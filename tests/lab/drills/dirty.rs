@@ -7,15 +7,17 @@ use std::fmt::Write as _;
 use serde::Deserialize;
 
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "dirty-hosts",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::Fresh,
+    start_state: StartState::Bare,
     modifies_hosts: true,
     expected: "applied, converged, changed, a host replaced; unmanaged state is kept",
     run: apply_to_dirty_hosts,

@@ -1,16 +1,18 @@
 //! Tests that the database and Kubernetes share one disruption budget on the same hosts: a K3s
 //! server that fails during a run holds back the PostgreSQL restarts.
 
-use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
+use crate::command::{POLL_INTERVAL, Result, RunningCommand, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::kubernetes;
 use crate::lab::seconds;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 use super::rolling::{newest_journal, restart_order, started_steps};
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "one-budget",
+    name: "shared-disruption-budget",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,
@@ -29,16 +31,46 @@ fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
 
     let preset = "preset  = \"fast\"";
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
+    let stopped = stops_while_k3s_is_down(stage)?;
+    stage.workdir.edit("max_connections = 150", "max_connections = 160")?;
+    continues_when_k3s_returns(stage)?;
+    Ok(format!("{stopped}; a run that waited continued"))
+}
+
+/// Starts a rolling restart, and returns it with a node whose PostgreSQL has already restarted.
+fn start_rolling_restart(stage: &Stage) -> Result<(RunningCommand, String)> {
+    let earlier = newest_journal(stage)?;
     let apply = stage.workdir.hacluster(&stage.lab, seconds(300), &["apply", "--auto-approve"]).start()?;
     // The run first reloads every member and tries the new setting, which this drill does not time.
     wait_for("the start of the rolling restart", seconds(300), POLL_INTERVAL, || {
+        ensure!(newest_journal(stage)? != earlier, "the run has no journal yet");
         let steps = started_steps(stage)?;
         ensure!(!restart_order(&steps).is_empty(), "the last step is {:?}", steps.last());
         Ok(())
     })?;
     let first = wait_for("a member restarted", seconds(60), POLL_INTERVAL, || restarted_hosts(stage, 1))?;
-    // Choose a host whose PostgreSQL has already restarted.
-    let stopped_host = first.iter().find(|host| *host != "nas").map_or("node1", String::as_str);
+    Ok((apply, first.into_iter().find(|host| host != "nas").unwrap_or_else(|| "node1".to_owned())))
+}
+
+/// Freezes K3s instead of stopping it, because Kubernetes can take longer to start than the run waits.
+fn continues_when_k3s_returns(stage: &mut Stage) -> Result {
+    let (apply, host) = start_rolling_restart(stage)?;
+    stage.lab.sh(&host, "systemctl kill --signal=STOP k3s")?;
+    let before = restarted_hosts(stage, 1)?;
+    std::thread::sleep(seconds(15));
+    let after = restarted_hosts(stage, 1)?;
+    stage.lab.sh(&host, "systemctl kill --signal=CONT k3s")?;
+    apply.wait()?.ok()?;
+    ensure!(
+        after.len() <= before.len() + 1 && after.len() < 4,
+        "{after:?} restarted without K3s, {before:?} before"
+    );
+    stage.expect_converged().map(drop)
+}
+
+fn stops_while_k3s_is_down(stage: &mut Stage) -> Result<String> {
+    let (apply, stopped_host) = start_rolling_restart(stage)?;
+    let stopped_host = stopped_host.as_str();
     stage.lab.sh(stopped_host, "systemctl stop k3s")?;
     let before = restarted_hosts(stage, 1)?;
     let output = apply.wait()?;

@@ -1,11 +1,13 @@
 //! Runs the commands in docs/guides/nodes.md exactly as printed.
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::read;
 use crate::page::{DocPage, printed_word};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "docs-changing-nodes",

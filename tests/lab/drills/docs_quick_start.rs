@@ -5,16 +5,18 @@ use std::fs;
 use std::path::Path;
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
 use crate::page::{DocPage, printed_word};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "docs-quick-start",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::Fresh,
+    start_state: StartState::Bare,
     modifies_hosts: true,
     expected: "every command works as printed; the recovery key alone decrypts the secrets",
     run: |stage| {

@@ -3,12 +3,14 @@
 use std::fs;
 
 use crate::command::{Result, TimedCommand, ensure};
+use crate::fixture::StartState;
 use crate::lab::seconds;
 use crate::operator_dir::read;
 use crate::page::{DocPage, printed_word};
-use crate::runner::{Drill, Tier};
+use crate::runner::Drill;
 use crate::sql::SqlClient;
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "docs-secrets",

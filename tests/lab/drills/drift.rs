@@ -7,10 +7,12 @@ use std::collections::BTreeSet;
 
 use super::idempotent::unit_start_times;
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::HOSTS;
 use crate::operator_dir::plan_counts;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     Drill {

@@ -4,11 +4,13 @@
 //! application writes. A value that Patroni rejects must fail the apply.
 
 use crate::command::{Output, Result, ensure};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, repository_root};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "drift-postgres",

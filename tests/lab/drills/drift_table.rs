@@ -8,9 +8,11 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::HOSTS;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "drift-table",

@@ -3,11 +3,12 @@
 use serde_json::Value;
 
 use super::data_disk::MOVE_TO_SMALL_DISK;
-use super::restored::wait_for_first_backup;
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, tier: Tier, run: fn(&mut Stage) -> Result<String>) -> Drill {
     let expected = "`hacluster drill` passes";
@@ -15,10 +16,10 @@ const fn drill(name: &'static str, tier: Tier, run: fn(&mut Stage) -> Result<Str
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("drill-kill-leader", Tier::Full, |stage| run_builtin_drills(stage, &["kill-leader"])),
     drill("drill-all", Tier::Full, |stage| {
         let harmless = ["cut-internet", "pause-etcd", "wipe-standby"];
-        let others = ["kill-two", "power-cut", "isolate-leader", "isolate-nas", "pause-leader"];
+        let others =
+            ["kill-leader", "kill-two", "power-cut", "isolate-leader", "isolate-nas", "pause-leader"];
         run_builtin_drills(stage, &[&harmless[..], &others].concat())
     }),
     drill("drill-in-turn", Tier::Full, |stage| {
@@ -26,16 +27,16 @@ pub const DRILLS: &[Drill] = &[
         stage.expect(0, &["apply", "--auto-approve"])?;
         run_builtin_drills(stage, &["isolate-sequentially"])
     }),
-    drill("drill-backups", Tier::Full, |stage| {
-        stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
-        stage.expect(0, &["apply", "--auto-approve"])?;
-        wait_for_first_backup(stage)?;
-        let summary = run_builtin_drills(stage, &["corrupt-backup", "restore-pitr"])?;
-        // The drill must not have corrupted the real backups.
-        stage.expect(0, &["backup", "verify"])?;
-        stage.expect(0, &["backup", "list"])?;
-        Ok(summary)
-    }),
+    Drill {
+        start_state: StartState::Backups,
+        ..drill("drill-backups", Tier::Full, |stage| {
+            let summary = run_builtin_drills(stage, &["corrupt-backup", "restore-pitr"])?;
+            // The drill must not have corrupted the real backups.
+            stage.expect(0, &["backup", "verify"])?;
+            stage.expect(0, &["backup", "list"])?;
+            Ok(summary)
+        })
+    },
     drill("drill-fill-disk", Tier::Full, |stage| {
         for host in HOSTS {
             stage.lab.sh(host, MOVE_TO_SMALL_DISK)?;

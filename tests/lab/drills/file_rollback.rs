@@ -8,10 +8,12 @@ use std::fs;
 use std::path::Path;
 
 use crate::command::{Output, Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, repository_root, seconds};
 use crate::operator_dir::{plan_counts, read};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "bad-file-rolled-back",

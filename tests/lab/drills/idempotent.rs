@@ -2,10 +2,12 @@
 
 use crate::cluster::parse_json;
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::HOSTS;
 use crate::operator_dir::plan_counts;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {

@@ -5,13 +5,15 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, address};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "first-file",
+    name: "init-writes-inventory",
     cases: &[],
     tier: Tier::Quick,
     start_state: StartState::Applied,
@@ -21,10 +23,10 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 pub const FRESH: &[Drill] = &[Drill {
-    name: "first-minutes",
+    name: "init-to-healthy-cluster",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::Fresh,
+    start_state: StartState::Bare,
     modifies_hosts: true,
     expected: "init, apply, healthy: three commands, also where logins greet and a proxy is set",
     run: init_and_apply,

@@ -5,16 +5,18 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use crate::command::{Result, TimedCommand};
+use crate::fixture::StartState;
 use crate::lab::{NODES, address, repository_root, seconds};
 use crate::page::DocPage;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const DEB: Drill = Drill {
     name: "install-deb",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::Fresh,
+    start_state: StartState::Bare,
     modifies_hosts: true,
     expected: "init, plan and apply give a healthy cluster with encrypted secrets, without root or the age program",
     run: |stage| with_control_machine(stage, install_deb),

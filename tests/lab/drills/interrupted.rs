@@ -9,14 +9,16 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use crate::command::{Output, Result, RunningCommand, TimedCommand, ensure, signal, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::{APPLY_TIMEOUT, Stage};
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
-        name: "signals-in-lab",
+        name: "apply-handles-signals",
         cases: &["F02", "F04", "F53"],
         tier: Tier::Full,
         start_state: StartState::Synchronous,

@@ -4,9 +4,11 @@
 //! reported without blocking the other hosts.
 
 use crate::command::{Result, TimedCommand, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, address, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "jump-and-sudo",

@@ -7,17 +7,19 @@ use std::time::Instant;
 
 use crate::artifacts::{self, Artifact};
 use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::kubernetes;
 use crate::lab::{NODES, repository_root, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "k3s",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "three servers and their pods start, survive a power cut and an empty disk, and are removed",

@@ -4,13 +4,15 @@
 use std::time::Instant;
 
 use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::kubernetes;
 use crate::lab::{NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "k3s-kept",
+    name: "k3s-availability",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::FreshWithContainers,

@@ -3,10 +3,12 @@
 
 use crate::artifacts::{self, Artifact};
 use crate::command::{Result, RunningCommand, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::kubernetes;
 use crate::lab::seconds;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-bundled",

@@ -8,15 +8,17 @@ use std::time::Instant;
 use super::k3s_availability::wait_until_healthy;
 use crate::browser::{Browser, WebPage};
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 use crate::{kubernetes, metallb, private_registry};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-ingress",
     cases: &[],
-    tier: Tier::Pods,
+    tier: Tier::Full,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "Traefik serves the application over HTTPS: no downtime during a release, also from a private registry, <= 30 s if a node dies, and its pods move",

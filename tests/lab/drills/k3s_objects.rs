@@ -5,11 +5,13 @@
 
 use crate::bucket::S3Server;
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::kubernetes;
 use crate::lab::NODES;
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-objects",
@@ -187,7 +189,20 @@ fn check_snapshot_upload(stage: &mut Stage) -> Result {
     stage.expect(0, &["apply", "--auto-approve"])?;
     let status = stage.expect(0, &["status"])?;
     ensure!(status.stdout.contains("newest snapshot in the bucket is from"), "{}", status.describe());
-    Ok(())
+    check_all_servers_wiped(stage)
+}
+
+/// Checks that an empty cluster is refused while the bucket has snapshots, and that the printed command restores them.
+fn check_all_servers_wiped(stage: &mut Stage) -> Result {
+    stage.lab.control(&[&["reset"][..], &NODES].concat())?;
+    let refused = stage.expect(1, &["apply", "--auto-approve"])?;
+    let text = refused.combined().split_whitespace().collect::<Vec<_>>().join(" ");
+    let command = text.split('`').find(|part| part.starts_with("hacluster k3s-snapshot restore"));
+    let command = command.ok_or_else(|| format!("no restore command: {}", refused.describe()))?;
+    stage.expect(0, &command.split(' ').skip(1).chain(["--confirm", "kube"]).collect::<Vec<_>>())?;
+    let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
+    ensure!(proof.trim() == "b", "the restored cluster has '{proof}'");
+    stage.expect_converged().map(drop)
 }
 
 fn check_cluster_and_objects(stage: &mut Stage) -> Result<String> {

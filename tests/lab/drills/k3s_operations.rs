@@ -3,10 +3,12 @@
 
 use super::k3s_availability::wait_until_healthy;
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::kubernetes;
 use crate::lab::NODES;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-operations",

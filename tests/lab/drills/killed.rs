@@ -10,15 +10,18 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::command::{Result, ensure, signal};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
+use crate::runner::Drill;
+use crate::seed::seed;
+use crate::stage::{APPLY_TIMEOUT, Stage};
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "killed-again-and-again",
+    name: "apply-killed-repeatedly",
     cases: &["F01"],
     tier: Tier::Full,
-    start_state: StartState::Fresh,
+    start_state: StartState::Bare,
     modifies_hosts: true,
     expected: "killed 25 times, same result as an uninterrupted run",
     run: kill_repeatedly,
@@ -30,7 +33,7 @@ const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 fn kill_repeatedly(stage: &mut Stage) -> Result<String> {
-    let seed = std::env::var("HACLUSTER_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(20_261_121);
+    let seed = seed();
     let mut random: u64 = seed;
     let (mut kills, mut final_states) = (0, Vec::new());
     while kills < KILLS {

@@ -4,10 +4,12 @@
 //! The nodes must rejoin without manual action when they boot again.
 
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "last-man-standing",

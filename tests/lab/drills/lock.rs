@@ -4,10 +4,12 @@ use std::fs;
 use std::time::Instant;
 
 use crate::command::{Result, RunningCommand, ensure, signal, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::OperatorDir;
-use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::{APPLY_TIMEOUT, Stage};
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {

@@ -6,11 +6,13 @@
 use std::fs;
 
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::unix_time;
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::operator_dir::plan_counts;
-use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::{APPLY_TIMEOUT, Stage};
+use crate::tier::Tier;
 
 use super::interrupted::ensure_nothing_left;
 

@@ -7,16 +7,18 @@ use std::path::Path;
 
 use super::restored::{query_primary, wait_for_first_backup};
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, HostOs, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "major-upgrade",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::Fresh,
+    start_state: StartState::Bare,
     modifies_hosts: true,
     expected: "apply refuses; a failure changes nothing; every row and its backups in the new version",
     run: major_upgrade,

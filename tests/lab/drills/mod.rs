@@ -1,15 +1,11 @@
-//! The drills of the lab suite, and the order in which they run.
+//! The drills of the lab suite.
 //!
 //! Each module covers one subject and exports its `Drill` values, usually as `DRILLS`. A drill
-//! declares the state that the hosts must start in (`ground`) and whether it leaves them changed
-//! (`disturbs`). The runner prepares that state and calls the drill with a `Stage`. The drill
+//! declares the state that the hosts must start in (`start_state`) and whether it leaves them changed
+//! (`modifies_hosts`). The runner prepares that state and calls the drill with a `Stage`. The drill
 //! returns a one-line summary, or an error that explains the failure.
 //!
-//! The drills are divided into two lanes. A lane is a sequence of drills with its own lab, and a
-//! full run executes both lanes in parallel. `LAST` runs at the end of each lane.
-//!
-//! No drill may depend on what another drill left behind, because any drill can be run alone. The
-//! order only reduces how often the cluster has to be rebuilt.
+//! No drill may depend on what another drill left behind, because any drill can be run alone.
 
 mod adopt;
 mod alter_system;
@@ -25,6 +21,7 @@ mod s3_faults;
 mod disruption_budget;
 mod secret_canary;
 mod public_certificate;
+mod cgroup_v2;
 mod clients;
 mod components;
 mod confirmation;
@@ -125,141 +122,150 @@ mod unreachable;
 mod updates;
 mod url;
 mod vendor_repository;
+mod year;
 mod settings_rollback;
 mod invalid_inventory;
 
+pub use self::recovery::enable_backups;
+pub use self::sentinel::enable_sentinel;
+use crate::fixture::StartState;
 use crate::runner::Drill;
 
-/// Returns the two lanes (sequences of drills that run in parallel), which take about the same
-/// time.
-pub fn lanes() -> [Vec<Drill>; 2] {
-    [[FIRST_LANE.concat(), faults::drills()].concat(), SECOND_LANE.concat()]
+/// Returns the drills with containers or monitoring, which time out beside a second lab.
+pub fn alone() -> Vec<Drill> {
+    let with_containers = OTHERS.concat().into_iter().filter(has_containers);
+    with_containers.chain(MONITORED.concat()).collect()
+}
+
+/// Returns the drills that can run beside another lab.
+pub fn shared() -> Vec<Drill> {
+    OTHERS.concat().into_iter().chain(faults::drills()).filter(|drill| !has_containers(drill)).collect()
+}
+
+fn has_containers(drill: &Drill) -> bool {
+    drill.start_state == StartState::FreshWithContainers
 }
 
 /// The drills that run last in each lab, because they inspect the output of all earlier drills.
 pub const LAST: &[Drill] = secret_leaks::DRILLS;
 
-/// The drills of the first of the two parallel labs. The first apply needs fresh hosts, so it
-/// comes first.
-const FIRST_LANE: &[&[Drill]] = &[
+const MONITORED: &[&[Drill]] = &[data_stores::MONITORED, monitoring::DRILLS, telemetry::DRILLS];
+
+/// The first installation comes first, because the next drills can use its cluster.
+const OTHERS: &[&[Drill]] = &[
     database::DRILLS,
-    idempotent::DRILLS,
-    readonly::DRILLS,
-    releases::JSON,
-    invalid_inventory::DRILLS,
-    init::DRILLS,
-    speed::DRILLS,
+    address_conflicts::DRILLS,
+    adopt::DRILLS,
+    alter_system::DRILLS,
+    apps::DRILLS,
+    apt_lock::DRILLS,
+    backup_copies::DRILLS,
+    backup_faults::DRILLS,
+    bookworm::DRILLS,
+    boot_order::DRILLS,
+    cgroup_v2::DRILLS,
+    clients::DRILLS,
+    clock_skew::DRILLS,
+    components::DRILLS,
+    confirmation::DRILLS,
+    consul_nomad::DRILLS,
+    data_disk::DRILLS,
+    data_stores::DRILLS,
+    database_options::DRILLS,
+    databases::DRILLS,
+    destroyed::DRILLS,
+    diagnostics::DRILLS,
+    dirty::DRILLS,
+    disruption_budget::DRILLS,
+    docs_nodes::DRILLS,
+    docs_quick_start::DRILLS,
+    docs_secrets::DRILLS,
     drift::DRILLS,
     drift_postgres::DRILLS,
     drift_table::DRILLS,
-    unreachable::DRILLS,
-    selected::DRILLS,
-    lock::DRILLS,
-    clock_skew::DRILLS,
-    rebuilt::DRILLS,
-    ports::DRILLS,
-    reachability::DRILLS,
-    interrupted::DRILLS,
-    jump_host::DRILLS,
-    apt_lock::DRILLS,
-    scanners::DRILLS,
-    split_brain::DRILLS,
-    diagnostics::DRILLS,
-    secret_canary::DRILLS,
-    components::DRILLS,
-    clients::DRILLS,
-    disruption_budget::DRILLS,
-    outputs::DRILLS,
-    sentinel::DRILLS,
-    sentinel::start_guard::DRILLS,
-    synchronous::DRILLS,
-    mount_point::DRILLS,
-    rolling::DRILLS,
-    switchover::DRILLS,
-    rejoin::DRILLS,
-];
-
-/// The drills of the second of the two parallel labs. Drills that need fresh hosts come first,
-/// because any drill after one of them has to rebuild the cluster.
-const SECOND_LANE: &[&[Drill]] = &[
-    reset::DRILLS,
+    drift_timer::DRILLS,
+    drill_command::DRILLS,
+    file_rollback::DRILLS,
+    geodns::DRILLS,
+    growth::DRILLS,
+    hand_back::DRILLS,
+    host::DRILLS,
+    idempotent::DRILLS,
+    import::DRILLS,
+    init::DRILLS,
     init::FRESH,
     install::DRILLS,
-    docs_quick_start::DRILLS,
-    releases::UPGRADES,
-    adopt::DRILLS,
-    import::DRILLS,
-    major_upgrade::DRILLS,
-    tuning::DRILLS,
-    growth::DRILLS,
-    two_servers::DRILLS,
-    bookworm::DRILLS,
-    k3s_objects::DRILLS,
+    interrupted::DRILLS,
+    invalid_inventory::DRILLS,
+    jump_host::DRILLS,
     k3s::DRILLS,
+    k3s_availability::DRILLS,
     k3s_bundled::DRILLS,
     k3s_hardened::DRILLS,
-    k3s_availability::DRILLS,
     k3s_ingress::DRILLS,
+    k3s_objects::DRILLS,
     k3s_operations::DRILLS,
-    apps::DRILLS,
-    consul_nomad::DRILLS,
-    url::DRILLS,
+    killed::DRILLS,
+    last_man_standing::DRILLS,
+    lock::DRILLS,
+    lockout::DRILLS,
+    major_upgrade::DRILLS,
+    member_commands::DRILLS,
+    members::DRILLS,
+    mount_point::DRILLS,
+    node_outage::DRILLS,
+    offsite::DRILLS,
+    outputs::DRILLS,
+    partition::DRILLS,
+    patch::DRILLS,
+    pitr::DRILLS,
+    ports::DRILLS,
+    power::DRILLS,
+    promotion_hook::DRILLS,
+    prune::DRILLS,
     public_certificate::DRILLS,
-    truenas::DRILLS,
-    sites::DRILLS,
+    quorum_lost::DRILLS,
+    reachability::DRILLS,
+    readonly::DRILLS,
+    rebuilt::DRILLS,
+    recovery::DRILLS,
     redis_standby::DRILLS,
     regions::DRILLS,
     rehearsal::DRILLS,
-    backup_copies::DRILLS,
-    data_stores::DRILLS,
-    vendor_repository::DRILLS,
-    geodns::DRILLS,
-    three_sites::DRILLS,
-    monitoring::DRILLS,
-    telemetry::DRILLS,
-    dirty::DRILLS,
-    killed::DRILLS,
-    address_conflicts::DRILLS,
-    power::DRILLS,
-    drill_command::DRILLS,
-    rolled_back::DRILLS,
-    storm::DRILLS,
-    boot_order::DRILLS,
-    partition::DRILLS,
-    hand_back::DRILLS,
-    last_man_standing::DRILLS,
-    data_disk::DRILLS,
-    databases::DRILLS,
-    database_options::DRILLS,
-    restored::DRILLS,
-    pitr::DRILLS,
-    offsite::DRILLS,
+    rejoin::DRILLS,
+    releases::JSON,
+    releases::UPGRADES,
+    reset::DRILLS,
     restore_from_s3::DRILLS,
-    s3_faults::DRILLS,
-    backup_faults::DRILLS,
-    destroyed::DRILLS,
-    timescaledb::DRILLS,
-    prune::DRILLS,
-    drift_timer::DRILLS,
-    confirmation::DRILLS,
-    quorum_lost::DRILLS,
-    promotion_hook::DRILLS,
-    alter_system::DRILLS,
-    host::DRILLS,
-    lockout::DRILLS,
-    file_rollback::DRILLS,
+    restored::DRILLS,
+    rolled_back::DRILLS,
+    rolling::DRILLS,
+    rolling_degraded::DRILLS,
     rotate::DRILLS,
     rotate_ca::DRILLS,
+    s3_faults::DRILLS,
+    scanners::DRILLS,
+    secret_canary::DRILLS,
     secrets_recover::DRILLS,
-    docs_secrets::DRILLS,
-    members::DRILLS,
-    docs_nodes::DRILLS,
-    member_commands::DRILLS,
-    slots::DRILLS,
-    updates::DRILLS,
-    patch::DRILLS,
-    node_outage::DRILLS,
+    selected::DRILLS,
+    sentinel::DRILLS,
+    sentinel::start_guard::DRILLS,
     settings_rollback::DRILLS,
-    rolling_degraded::DRILLS,
-    recovery::DRILLS,
+    sites::DRILLS,
+    slots::DRILLS,
+    speed::DRILLS,
+    split_brain::DRILLS,
+    storm::DRILLS,
+    switchover::DRILLS,
+    synchronous::DRILLS,
+    three_sites::DRILLS,
+    timescaledb::DRILLS,
+    truenas::DRILLS,
+    tuning::DRILLS,
+    two_servers::DRILLS,
+    unreachable::DRILLS,
+    updates::DRILLS,
+    url::DRILLS,
+    vendor_repository::DRILLS,
+    year::DRILLS,
 ];

@@ -7,9 +7,11 @@ use std::time::Instant;
 use super::restored::{COUNT_ROWS, query_primary, wait_for_first_backup};
 use crate::bucket::S3Server;
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "offsite",

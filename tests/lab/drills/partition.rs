@@ -4,11 +4,13 @@
 use std::thread::sleep;
 
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::invariant_monitor::InvariantMonitor;
 use crate::lab::{HOSTS, NODES, address, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     Drill {
@@ -24,7 +26,7 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
 
 pub const DRILLS: &[Drill] = &[
     drill(
-        "cut-off",
+        "network-partition",
         "primary, NAS, or primary with a node down isolated: writes in 30 s, no split brain",
         |stage| {
             run_scenarios(
@@ -34,7 +36,7 @@ pub const DRILLS: &[Drill] = &[
         },
     ),
     drill(
-        "half-cut-off",
+        "partial-network-partition",
         "the primary cannot receive, send, or reach one node: writes in 30 s, no split brain",
         |stage| {
             run_scenarios(
@@ -109,7 +111,12 @@ fn run_scenarios(stage: &mut Stage, scenarios: &[PartitionScenario]) -> Result<S
         }
         let (gap, coverage) = measure_partition(stage, host, partition, dead)
             .map_err(|error| format!("{target} {}: {error}", partition.name))?;
-        stage.record_measurement("write downtime", gap);
+        let name = match (*target, has_dead_node) {
+            (_, true) => "write downtime with a node down",
+            ("nas", _) => "write downtime with the NAS isolated",
+            _ => "write downtime with the primary isolated",
+        };
+        stage.record_measurement(name, gap);
         gaps.push(format!("{gap:.1}"));
         min_coverage = min_coverage.min(coverage);
     }

@@ -1,21 +1,23 @@
 //! Drill for the precision of point-in-time recovery.
 //!
-//! It restores 20 random points of a busy workload, each beside the live data.
+//! It restores random points of a busy workload, each beside the live data.
 
 use std::time::Instant;
 
-use super::restored::{query_primary, wait_for_first_backup};
+use super::restored::query_primary;
 use crate::command::{Result, ensure};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::fixture::StartState;
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::{Tier, unless_soaking};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "point-in-time",
     cases: &[],
-    tier: Tier::Full,
-    start_state: StartState::Applied,
+    tier: Tier::Repeated,
+    start_state: StartState::Backups,
     modifies_hosts: true,
-    expected: "20 random targets: every earlier row, no later row, no partial transaction",
+    expected: "random targets: every earlier row, no later row, no partial transaction",
     run: restore_random_points,
 }];
 
@@ -44,9 +46,6 @@ const CONSISTENCY_QUERY: &str = r"select count(*), max(id),
     and (select sum(bbalance) from pgbench_branches) = (select sum(abalance) from pgbench_accounts) from written";
 
 fn restore_random_points(stage: &mut Stage) -> Result<String> {
-    stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
-    stage.expect(0, &["apply", "--auto-approve"])?;
-    wait_for_first_backup(stage)?;
     query_primary(stage, "create table written (id int)")?;
     let leader = stage.cluster()?.leader("node1")?;
     stage.lab.sh(
@@ -57,7 +56,9 @@ fn restore_random_points(stage: &mut Stage) -> Result<String> {
     // Commit one more transaction, because recovery reaches a time target only if a later commit exists.
     query_primary(stage, "create table afterwards ()")?;
 
-    let sample = stage.lab.sh(&leader, &format!("cat -n {TARGETS_FILE} | shuf -n 20"))?;
+    // The full tier restores to each of the four kinds of target once.
+    let count = unless_soaking(4, 20);
+    let sample = stage.lab.sh(&leader, &format!("cat -n {TARGETS_FILE} | shuf -n {count}"))?;
     let mut durations = Vec::new();
     for (index, line) in sample.lines().enumerate() {
         let (point, targets) = line.trim().split_once('\t').ok_or(line)?;
@@ -74,7 +75,7 @@ fn restore_random_points(stage: &mut Stage) -> Result<String> {
     durations.sort_by(f64::total_cmp);
     stage.record_measurement("temporary instance restore time", durations[durations.len() / 2]);
     Ok(format!(
-        "20 of 20 of {RECOVERY_POINTS} moments exact, by name, place, time and transaction; {:.1} s, {:.1} to {:.1}",
+        "{count} of {RECOVERY_POINTS} moments exact, by name, place, time and transaction; {:.1} s, {:.1} to {:.1}",
         durations[durations.len() / 2],
         durations[0],
         durations[durations.len() - 1]

@@ -13,10 +13,12 @@ use hacluster::inventory::{Catalog, Cidr, load};
 use serde_json::Value;
 
 use crate::command::{Output, Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, address, repository_root, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "port-scan",

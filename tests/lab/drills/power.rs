@@ -3,10 +3,12 @@
 use std::time::Instant;
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::{Tier, unless_soaking};
 
 const fn drill(
     name: &'static str,
@@ -21,22 +23,22 @@ pub const DRILLS: &[Drill] = &[
     drill("leader-killed", Tier::Quick, "etcd's leader is elsewhere: writes in <= 25 s", |s| {
         kill_primary(s, EtcdLeaderPlacement::MovedAway, 1, 25.0)
     }),
-    drill("two-killed", Tier::Quick, "survivor promoted, VIP follows", |s| kill_two_nodes(s, 45.0)),
+    drill("two-killed", Tier::Full, "survivor promoted, VIP follows", |s| kill_two_nodes(s, 45.0)),
     Drill {
         cases: &["F82"],
         start_state: StartState::Synchronous,
         ..drill("all-killed", Tier::Full, "all rejoin in 75 s, plan empty", kill_all_hosts)
     },
-    drill("leader-killed-fast-etcd-on", Tier::Full, "3 x <= 30 s", |s| {
-        kill_primary(s, EtcdLeaderPlacement::SameHost, 3, 30.0)
+    drill("leader-killed-fast-etcd-on", Tier::Repeated, "writes in <= 30 s", |s| {
+        kill_primary(s, EtcdLeaderPlacement::SameHost, unless_soaking(1, 3), 30.0)
     }),
-    drill("leader-killed-fast-etcd-off", Tier::Full, "3 x <= 30 s", |s| {
+    drill("leader-killed-fast-etcd-off", Tier::Soak, "writes in <= 30 s", |s| {
         kill_primary(s, EtcdLeaderPlacement::OtherHost, 3, 30.0)
     }),
-    drill("leader-killed-norm-etcd-on", Tier::Full, "3 x <= 60 s", |s| {
+    drill("leader-killed-norm-etcd-on", Tier::Repeated, "writes in <= 60 s", |s| {
         kill_primary_with_norm_preset(s, EtcdLeaderPlacement::SameHost)
     }),
-    drill("leader-killed-norm-etcd-off", Tier::Full, "3 x <= 60 s", |s| {
+    drill("leader-killed-norm-etcd-off", Tier::Soak, "writes in <= 60 s", |s| {
         kill_primary_with_norm_preset(s, EtcdLeaderPlacement::OtherHost)
     }),
 ];
@@ -54,7 +56,7 @@ enum EtcdLeaderPlacement {
 
 /// The seconds before a power cut in which an acknowledged row may be lost, because replication is
 /// asynchronous.
-const LOSS_WINDOW_SECS: f64 = 1.0;
+pub const LOSS_WINDOW_SECS: f64 = 1.0;
 
 /// The longest acceptable time from the return of power until the database responds on the VIP, in
 /// seconds.
@@ -178,10 +180,7 @@ pub fn kill_all_hosts(stage: &mut Stage) -> Result<String> {
 
 /// Applies the `normal` preset to the running cluster and then runs `kill_primary`.
 fn kill_primary_with_norm_preset(stage: &mut Stage, placement: EtcdLeaderPlacement) -> Result<String> {
-    let edited = stage.workdir.fresh_clone(&stage.lab)?;
-    edited.edit("preset  = \"fast\"", "preset  = \"normal\"")?;
-    let original = std::mem::replace(&mut stage.workdir, edited);
-    let result = stage.apply().and_then(|_| kill_primary(stage, placement, 3, 60.0));
-    stage.workdir = original;
-    result
+    stage.workdir.edit("preset  = \"fast\"", "preset  = \"normal\"")?;
+    stage.apply()?;
+    kill_primary(stage, placement, unless_soaking(1, 3), 60.0)
 }

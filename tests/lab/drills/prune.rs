@@ -8,9 +8,11 @@ use std::fs;
 use serde_json::Value;
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     Drill {

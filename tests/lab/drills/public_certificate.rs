@@ -4,13 +4,15 @@
 use crate::artifacts::Artifact;
 use crate::browser::{Browser, WebPage};
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::internet::{ADDRESS, MockInternet, TOKEN};
 use crate::kubernetes;
 use crate::lab::{NODES, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
 use crate::test_certificate::TestCertificate;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "public-certificate",

@@ -1,10 +1,12 @@
 //! Drill of Redis with one standby. The scenario is in `redis_standby.sh`.
 
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "redis-standby",

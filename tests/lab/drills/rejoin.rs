@@ -1,9 +1,11 @@
 //! Drill in which a removed etcd member rejoins as a voter after its first start has failed.
 
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, address, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "rejoin-failed-once",

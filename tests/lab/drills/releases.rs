@@ -1,7 +1,7 @@
 //! Drills for upgrades from earlier releases, and for the JSON output that their users' scripts
 //! read.
 //!
-//! With `HACLUSTER_LAB_RECORD=1`, an upgrade drill saves the earlier release's JSON output and
+//! With `HACLUSTER_LAB_RECORD_RELEASE=1`, an upgrade drill saves the earlier release's JSON output and
 //! stored files in `tests/compat`.
 
 use std::fs;
@@ -10,12 +10,14 @@ use std::thread::sleep;
 
 use super::restored::wait_for_first_backup;
 use crate::command::{Result, TimedCommand, ensure};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::json_fields::{RELEASES, broken_fields};
 use crate::lab::{HOSTS, repository_root, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn upgrade_drill(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     let expected = "no row lost, the VIP never on a replica, a second apply changes nothing, failover works";
@@ -23,7 +25,7 @@ const fn upgrade_drill(name: &'static str, run: fn(&mut Stage) -> Result<String>
         name,
         cases: &[],
         tier: Tier::Full,
-        start_state: StartState::Fresh,
+        start_state: StartState::Bare,
         modifies_hosts: true,
         expected,
         run,
@@ -167,11 +169,9 @@ fn apply_earlier_release(stage: &mut Stage, release: &str) -> Result<Option<Stri
     let cache = stage.lab.cache.to_string_lossy();
     stage.workdir.write("cluster.toml", &inventory.replace("~/.cache/hacluster-lab", &cache))?;
     stage.expect(0, APPLY)?;
-    // The next drill must not mistake these hosts for fresh ones.
-    stage.mark_modified();
     stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
     stage.expect(0, &["plan", "--out", "old.plan"])?;
-    if std::env::var_os("HACLUSTER_LAB_RECORD").is_some() {
+    if std::env::var_os("HACLUSTER_LAB_RECORD_RELEASE").is_some() {
         record(stage, &fixtures(release))?;
     }
     if release == RELEASES[0] {

@@ -1,11 +1,13 @@
 //! Drill for the lab itself: resetting a host must free the disk space that the host used.
 
 use crate::command::{Result, ensure};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::fixture::StartState;
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "reset-frees",
+    name: "lab-reclaims-space",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Fresh,

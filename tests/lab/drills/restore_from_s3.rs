@@ -5,13 +5,15 @@ use std::thread::sleep;
 
 use super::restored::{enable_bucket_backups, query_primary};
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "archive-alone",
+    name: "restore-from-wal-archive",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,

@@ -7,12 +7,14 @@ use std::thread::sleep;
 use super::{restore_tests, timescaledb};
 use crate::bucket::S3Server;
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "restored",
+    name: "restore-to-time",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,

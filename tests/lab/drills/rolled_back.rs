@@ -1,9 +1,11 @@
 //! Drill for `hacluster rollback`, which reapplies the inventory of the previous run.
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "run-rolled-back",

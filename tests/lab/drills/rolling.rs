@@ -5,17 +5,19 @@
 
 use crate::cluster::{ClusterClient, VOTERS, parse_json};
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, VIP, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
-        name: "restart-parameter",
+        name: "rolling-restart-for-setting",
         cases: &["F65"],
-        tier: Tier::Full,
+        tier: Tier::Quick,
         start_state: StartState::Synchronous,
         modifies_hosts: true,
         expected: "2 x <= 5 s, none lost, in order",

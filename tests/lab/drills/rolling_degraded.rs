@@ -8,9 +8,11 @@ use std::time::Duration;
 use super::rolling::{newest_journal, restart_order, started_steps};
 use crate::cluster::parse_json;
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::{APPLY_TIMEOUT, Stage};
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {

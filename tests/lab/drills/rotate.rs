@@ -4,12 +4,14 @@
 
 use crate::cluster::ClusterClient;
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::{Secrets, read};
-use crate::runner::{Drill, Tier};
+use crate::runner::Drill;
 use crate::sql::SqlClient;
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "rotate-secrets",

@@ -3,13 +3,15 @@
 
 use super::rotate::ensure_outdated_secrets_rejected;
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::invariant_monitor::InvariantMonitor;
 use crate::lab::{HOSTS, address, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
+use crate::runner::Drill;
 use crate::sql::SqlClient;
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "rotate-ca",

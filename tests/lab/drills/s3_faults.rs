@@ -7,13 +7,15 @@ use super::members::ensure_writes_continued;
 use super::restored::{enable_bucket_backups, query_primary};
 use crate::bucket::{FAULTY_ENDPOINT, S3Server};
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "bucket-fails",
+    name: "bucket-faults",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,
@@ -44,7 +46,10 @@ fn writes_survive_s3_faults(stage: &mut Stage) -> Result<String> {
     proxy.terminate()?;
     let slow_gap = slow_gap?;
     stage.expect_converged()?;
-    stage.record_measurement("write downtime", frozen_gap.max(denied_gap).max(busy_gap).max(slow_gap));
+    stage.record_measurement("write downtime while it hangs", frozen_gap);
+    stage.record_measurement("write downtime while it denies access", denied_gap);
+    stage.record_measurement("write downtime while it is overloaded", busy_gap);
+    stage.record_measurement("write downtime while it is slow", slow_gap);
     Ok(format!(
         "longest gap {frozen_gap:.1} s while it hung, {denied_gap:.1} s while it denied all, {busy_gap:.1} s while it was \
          too busy, {slow_gap:.1} s while it was slow"

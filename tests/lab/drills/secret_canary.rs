@@ -7,16 +7,18 @@ use std::time::Duration;
 use super::rotate::INTERNAL_SECRETS;
 use crate::capture::PacketCapture;
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, Lab, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
+use crate::runner::Drill;
 use crate::secret_patterns::SecretPatterns;
 use crate::secret_scanner::SecretScanner;
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 // This drill leaves CA rotation to the `rotate-ca` drill, because its three applies take minutes.
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "canary-sweep",
+    name: "secret-file-permissions",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,

@@ -3,11 +3,13 @@
 use std::sync::atomic::Ordering;
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
+use crate::runner::Drill;
 use crate::secret_scanner::SecretScanner;
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
 use crate::test_certificate::TestCertificate;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "secrets-stay-secret",

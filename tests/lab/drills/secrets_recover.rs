@@ -5,11 +5,13 @@ use std::fs;
 
 use super::restored::{COUNT_ROWS, query_primary, wait_for_first_backup};
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::{Secrets, read};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "secrets-recover",

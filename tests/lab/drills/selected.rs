@@ -4,12 +4,14 @@
 //! saved, and refused if its own resources have changed since.
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::operator_dir::plan_counts;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "selected-and-saved",
+    name: "targets-and-saved-plans",
     cases: &["F10"],
     tier: Tier::Full,
     start_state: StartState::Synchronous,

@@ -18,9 +18,11 @@ use client::SentinelClient;
 
 use super::destroyed::{decrypt_dump, dump_recipient};
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "sentinel",
@@ -43,7 +45,7 @@ const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
 /// Prefixes `script` with a shell function `redis` that queries the local Redis with full
 /// privileges.
-fn redis_script(script: &str) -> String {
+pub(super) fn redis_script(script: &str) -> String {
     format!(
         "export REDISCLI_AUTH=$(sed -n 's/^masterauth //p' /etc/redis/redis.conf)
         redis() {{ redis-cli --user hacluster --no-auth-warning --tls --cacert /etc/hacluster/pki/ca.crt \"$@\"; }}
@@ -52,7 +54,7 @@ fn redis_script(script: &str) -> String {
 }
 
 /// Replaces the single Redis with one on each of the three nodes, managed by Sentinel.
-pub(super) fn enable_sentinel(stage: &mut Stage) -> Result {
+pub fn enable_sentinel(stage: &mut Stage) -> Result {
     let settings = "[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\npersistence = \"1s\"";
     stage.workdir.edit("[redis]\nhosts = [\"node1\"]", settings)?;
     stage.workdir.edit("[sentinel]\nenabled = false", "[sentinel]")?;

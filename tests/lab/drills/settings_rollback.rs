@@ -8,10 +8,12 @@ use std::time::Instant;
 use crate::cluster::parse_json;
 use crate::command::{POLL_INTERVAL, Result, ensure, signal, wait_for};
 use crate::drills::rolling::{MAX_DOWNTIME_SECS, newest_journal, restart_order};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::{APPLY_TIMEOUT, Stage};
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
@@ -24,7 +26,7 @@ pub const DRILLS: &[Drill] = &[
         run: |stage| stage.as_second_operator(roll_back_fatal_settings),
     },
     Drill {
-        name: "deadly-by-hand",
+        name: "manual-setting-repaired",
         cases: &[],
         tier: Tier::Full,
         start_state: StartState::Applied,

@@ -7,15 +7,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, address, repository_root, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "plan-speed",
     cases: &[],
-    tier: Tier::Full,
+    tier: Tier::Soak,
     start_state: StartState::Applied,
     modifies_hosts: false,
     expected: "<= 1.3 x cold ssh (target 1.0)",

@@ -1,4 +1,4 @@
-//! Endurance drill that injects random faults for 20 minutes under continuous write load.
+//! Endurance drill that injects random faults under continuous write load, for 20 minutes in the soak tier.
 //!
 //! PostgreSQL must lose no acknowledged row, and the balances of the bank workload must stay
 //! consistent.
@@ -6,53 +6,45 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt as _, SeedableRng as _};
+
 use super::sentinel;
 use super::sentinel::writer::BackgroundRedisWriter;
 use super::storm_faults::{FAULTS, enable_clock_faults};
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::history;
 use crate::inserter::{BANK, Inserter, unix_time};
 use crate::invariant_monitor::InvariantMonitor;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::seed::seed;
+use crate::stage::Stage;
+use crate::tier::{Tier, unless_soaking};
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "storm",
+    name: "random-faults",
     cases: &[],
-    tier: Tier::Full,
+    tier: Tier::Repeated,
     start_state: StartState::Synchronous,
     modifies_hosts: true,
-    expected: "20 minutes of random faults: no acknowledged row lost, no split brain, sums and order correct; Redis within its loss limit",
+    expected: "random faults: no acknowledged row lost, no split brain, sums and order correct; Redis within its loss limit",
     run: run_storm,
 }];
 
-const STORM_DURATION: Duration = Duration::from_mins(20);
 /// The longest acceptable downtime, in seconds. `explain faults` promises 30 for the loss of one
 /// host.
 const MAX_DOWNTIME_SECS: f64 = 30.0;
 
-/// A xorshift random number generator. The same seed produces the same faults.
-struct XorshiftRng(u64);
-
-impl XorshiftRng {
-    /// Returns a number below `bound`, using Marsaglia's xorshift.
-    fn next_below(&mut self, bound: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        usize::try_from(self.0 % bound as u64).unwrap_or_default()
-    }
-}
-
 /// Injects one random fault on one host and waits until all members are healthy again.
-fn inject_random_fault(stage: &mut Stage, rng: &mut XorshiftRng) -> Result {
-    let (fault_name, begin, end) = FAULTS[rng.next_below(FAULTS.len())];
+fn inject_random_fault(stage: &mut Stage, rng: &mut Xoshiro256PlusPlus) -> Result {
+    let (fault_name, begin, end) = FAULTS[rng.random_range(0..FAULTS.len())];
     // Half of the faults target the primary, and the other half any host.
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(150))?;
-    let host = if rng.next_below(2) == 0 { leader } else { HOSTS[rng.next_below(HOSTS.len())].to_owned() };
+    let host = if rng.random_bool(0.5) { leader } else { HOSTS[rng.random_range(0..HOSTS.len())].to_owned() };
     let watch = InvariantMonitor::start(stage)?;
-    let duration = seconds(2 + rng.next_below(24) as u64);
+    let duration = seconds(rng.random_range(2..26));
     println!("    {fault_name}: {host}, {} s", duration.as_secs());
     begin(stage, &host)?;
     sleep(duration);
@@ -69,15 +61,16 @@ fn inject_random_fault(stage: &mut Stage, rng: &mut XorshiftRng) -> Result {
 }
 
 fn run_storm(stage: &mut Stage) -> Result<String> {
-    let seed = unix_time().to_bits();
+    let seed = seed();
     println!("    drawn with {seed}");
     sentinel::enable_sentinel(stage)?;
     BackgroundRedisWriter::wait_for_replicas(stage)?;
     enable_clock_faults(stage)?;
     let redis = BackgroundRedisWriter::start(stage)?;
     let inserter = Inserter::start_bank(stage)?;
-    let (begun, started_at, mut rng, mut fault_count) = (Instant::now(), unix_time(), XorshiftRng(seed), 0);
-    while begun.elapsed() < STORM_DURATION {
+    let (begun, started_at, mut rng, mut fault_count) =
+        (Instant::now(), unix_time(), Xoshiro256PlusPlus::seed_from_u64(seed), 0);
+    while begun.elapsed() < Duration::from_mins(unless_soaking(4, 20)) {
         inject_random_fault(stage, &mut rng).map_err(|why| format!("{why}; seed {seed}"))?;
         fault_count += 1;
     }

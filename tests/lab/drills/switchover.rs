@@ -7,11 +7,13 @@ use std::time::Instant;
 use super::components::add_user;
 use super::members::{make_primary, node_table};
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, WriteLog, unix_time};
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, Tier};
+use crate::runner::Drill;
 use crate::sql::SqlClient;
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     Drill {
@@ -26,7 +28,10 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("switchover-gap", "median of 5 <= 1.0 s, none lost", measure_downtime),
+    Drill {
+        tier: Tier::Soak,
+        ..drill("switchover-gap", "median of 5 <= 1.0 s, none lost", measure_downtime)
+    },
     drill("switchover-pooled", "0 errors by four commands; a pause ends by itself", |stage| {
         stage.as_second_operator(check_pooled_clients)
     }),

@@ -5,10 +5,12 @@
 use std::thread::sleep;
 
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::seconds;
-use crate::runner::{Drill, Tier};
+use crate::runner::Drill;
 use crate::sql::SqlClient;
-use crate::stage::{Stage, StartState};
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "timescaledb",

@@ -7,14 +7,16 @@ use std::path::Path;
 
 use super::power::{cut_power, kill_all_hosts};
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "truenas",
     cases: &[],
-    tier: Tier::Pods,
+    tier: Tier::Full,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "one apply makes a member on TrueNAS; its two votes count, and it comes back by itself",

@@ -3,12 +3,14 @@
 use super::growth::{self, add_nodes, apply_under_load, create_single_node, wait_for_members};
 use super::members::ensure_writes_continued;
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::invariant_monitor::InvariantMonitor;
 use crate::lab::{address, seconds};
 use crate::page::DocPage;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "two-servers",

@@ -8,10 +8,12 @@ use std::time::Instant;
 use crate::artifacts::Artifact;
 use crate::browser::{Browser, WebPage};
 use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::kubernetes;
 use crate::lab::{HOSTS, NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "url",

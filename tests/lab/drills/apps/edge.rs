@@ -40,6 +40,21 @@ pub(super) fn check_every_node_has_a_certificate(stage: &Stage, site: &Site) -> 
     })
 }
 
+/// Deletes the data of the edge on all its nodes, whose certificates must then be issued again.
+pub(super) fn check_lost_certificates_are_issued_again(stage: &mut Stage, site: &Site) -> Result {
+    let serial = |stage: &Stage| -> Result<String> {
+        let chain = site.curl(stage, "/", &["-o", "/dev/null", "-w", "%{certs}"])?.ok()?.stdout;
+        chain.lines().find(|line| line.starts_with("Serial Number")).map(str::to_owned).ok_or(chain)
+    };
+    let before = serial(stage)?;
+    stage.lab.on_all(&["node1", "node2"], "rm -r /var/lib/hacluster-edge")?;
+    apply(stage)?;
+    wait_for("a new certificate", seconds(120), seconds(2), || {
+        ensure!(serial(stage)? != before, "still {before}");
+        check_every_node_has_a_certificate(stage, site)
+    })
+}
+
 /// Checks that the proxy exports each of its metrics that the alerts and the dashboard use.
 pub(super) fn check_metrics(stage: &Stage, proxy: &str) -> Result {
     let exported = stage.lab.sh("node1", "curl -qfsS http://127.0.0.1:8405/metrics")?;

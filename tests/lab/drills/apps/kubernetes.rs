@@ -10,7 +10,7 @@ use crate::stage::Stage;
 use crate::{kubernetes, metallb, private_registry};
 
 const THREE_NODES: Site = Site {
-    file: "three-nodes.toml",
+    file: "inventories/three-nodes.toml",
     network: "192.168.30",
     node_names: NODES,
     owner: "moltbook",

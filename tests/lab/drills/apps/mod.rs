@@ -9,20 +9,22 @@ mod edge;
 mod faults;
 mod kubernetes;
 mod operations;
-mod releases;
-mod site;
+pub(super) mod releases;
+pub(super) mod site;
 
 use self::site::{Site, apply};
 use crate::command::{Result, ensure};
+use crate::fixture::StartState;
 use crate::page::DocPage;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "apps-traefik",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "two-servers.toml serves HTTPS through Traefik: no failed request in good and bad releases, < 10 s without the active edge, and a power cut needs no login",
@@ -31,7 +33,7 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "apps-haproxy",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "app-platform.toml serves HTTPS through HAProxy: no failed request in a release, < 10 s without the active edge, and a lost application node fails only requests in flight",
@@ -40,7 +42,7 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "apps-kubernetes",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "three-nodes.toml serves HTTPS from pods: no failed request in a release or a failed migration, and a power cut needs no login",
@@ -49,7 +51,7 @@ pub const DRILLS: &[Drill] = &[
 ];
 
 const TWO_SERVERS: Site = Site {
-    file: "two-servers.toml",
+    file: "inventories/two-servers.toml",
     network: "192.168.20",
     node_names: ["server1", "server2", "witness"],
     owner: "inlock",
@@ -60,7 +62,7 @@ const TWO_SERVERS: Site = Site {
 };
 
 const APP_PLATFORM: Site = Site {
-    file: "app-platform.toml",
+    file: "inventories/app-platform.toml",
     network: "10.0.0",
     node_names: ["node1", "node2", "node3"],
     owner: "platform",
@@ -123,6 +125,7 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
         releases::check_bad_releases(stage, site, "web")
     })?;
     edge::check_routes_and_options(stage, site)?;
+    edge::check_lost_certificates_are_issued_again(stage, site)?;
     let gap = faults::lose_active_edge(stage, site)?;
     deploy_tools::check_compose(stage)?;
     deploy_tools::check_restore_from_dump(stage)?;
@@ -151,6 +154,7 @@ fn app_platform(stage: &mut Stage) -> Result<String> {
         releases::check_release(stage, site, "backend")
     })?;
     site.wait_for_page(stage, "/api/", "1.1")?;
+    edge::check_lost_certificates_are_issued_again(stage, site)?;
     let failed = faults::lose_application_node(stage, site)?;
     let gap = faults::lose_active_edge(stage, site)?;
     stage.expect_converged()?;

@@ -7,7 +7,7 @@ use crate::private_registry::PASSWORD;
 use crate::stage::Stage;
 
 /// Changes the tag of every image of `repository`.
-pub(super) fn change_tag(stage: &Stage, repository: &str, from: &str, to: &str) -> Result {
+pub fn change_tag(stage: &Stage, repository: &str, from: &str, to: &str) -> Result {
     let text = read(&stage.workdir.path("cluster.toml"))?;
     let [from, to] = [from, to].map(|tag| format!("/{repository}:{tag}\""));
     ensure!(text.contains(&from), "the inventory has no image {from}");

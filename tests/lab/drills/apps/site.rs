@@ -12,46 +12,44 @@ use crate::operator_dir::read;
 use crate::private_registry::{self, PASSWORD};
 use crate::stage::Stage;
 
-pub(super) const EDGE_VIP: &str = "192.168.15.100";
-pub(super) const TSIG_SECRET: &str = "bGFiIGtleSBmb3IgZHluYW1pYyB1cGRhdGVzIG9ubHk=";
+pub const EDGE_VIP: &str = "192.168.15.100";
+pub const TSIG_SECRET: &str = "bGFiIGtleSBmb3IgZHluYW1pYyB1cGRhdGVzIG9ubHk=";
 const TRAEFIK_VERSION: &str = "v3.7.1";
 const CLIENT_CA: &str = "client-ca.crt";
 
 /// An example inventory, and the values in it that the lab replaces.
-pub(super) struct Site {
-    pub(super) file: &'static str,
+pub struct Site {
+    pub file: &'static str,
     /// The first three octets of the nodes' addresses, which end in 11, 12 and 13.
-    pub(super) network: &'static str,
-    pub(super) node_names: [&'static str; 3],
+    pub network: &'static str,
+    pub node_names: [&'static str; 3],
     /// The owner of the images at ghcr.io.
-    pub(super) owner: &'static str,
-    pub(super) repositories: &'static str,
-    pub(super) host_name: &'static str,
+    pub owner: &'static str,
+    pub repositories: &'static str,
+    pub host_name: &'static str,
     /// The path of the application that uses the database, without a final slash.
-    pub(super) prefix: &'static str,
-    pub(super) database: &'static str,
+    pub prefix: &'static str,
+    pub database: &'static str,
 }
 
 /// The results of `load.py`.
 #[derive(Debug, Deserialize)]
-pub(super) struct Load {
-    pub(super) sent: usize,
-    pub(super) failures: Vec<String>,
-    pub(super) gap: f64,
+pub struct Load {
+    pub sent: usize,
+    pub failures: Vec<String>,
+    pub gap: f64,
 }
 
-pub(super) fn apply(stage: &mut Stage) -> Result<Output> {
+pub fn apply(stage: &mut Stage) -> Result<Output> {
     stage.expect(0, &["apply", "--auto-approve"])
 }
 
-pub(super) fn set_secret(stage: &mut Stage, name: &str, value: &str) -> Result {
+pub fn set_secret(stage: &mut Stage, name: &str, value: &str) -> Result {
     stage.hacluster_with_stdin(&["secrets", "set", name], value)?.ok().map(drop)
 }
 
 impl Site {
-    /// Fills the registry, and writes the example as `cluster.toml`.
-    pub(super) fn prepare(&self, stage: &mut Stage) -> Result {
-        private_registry::start(stage)?;
+    pub fn push_images(&self, stage: &Stage) -> Result {
         let images = format!(
             "cat >/opt/app.sh <<'SCRIPT'\n{}SCRIPT\ncat >/opt/coolify.sh <<'SCRIPT'\n{}SCRIPT\n\
             PASSWORD='{PASSWORD}' REPOSITORIES='{}'\n{}",
@@ -60,8 +58,14 @@ impl Site {
             self.repositories,
             include_str!("../../apps/push_images.sh")
         );
-        stage.lab.try_sh("nas", seconds(300), &images)?.ok()?;
-        let mut text = read(&repository_root().join("inventories").join(self.file))?;
+        stage.lab.try_sh("nas", seconds(300), &images)?.ok().map(drop)
+    }
+
+    /// Fills the registry, and writes the example as `cluster.toml`.
+    pub fn prepare(&self, stage: &mut Stage) -> Result {
+        private_registry::start(stage)?;
+        self.push_images(stage)?;
+        let mut text = read(&repository_root().join(self.file))?;
         for (index, (name, node)) in self.node_names.iter().zip(NODES).enumerate() {
             let own = format!("\"{}.1{}\"", self.network, index + 1);
             text = text.replace(&own, &format!("\"{}\"", address(node))).replace(name, node);
@@ -81,7 +85,7 @@ impl Site {
     }
 
     /// Like `prepare`, for an example with Docker nodes and an edge that gets its certificate from Pebble.
-    pub(super) fn prepare_with_edge(&self, stage: &mut Stage) -> Result {
+    pub fn prepare_with_edge(&self, stage: &mut Stage) -> Result {
         let certbot = ["certbot", "python3-certbot-dns-rfc2136", "pebble", "bind9"];
         stage.lab.run(seconds(600), &["packages", "docker.io", "docker-cli", "docker-compose"])?;
         stage.lab.run(seconds(600), &[&["packages"][..], &certbot].concat())?;
@@ -96,7 +100,7 @@ impl Site {
     }
 
     /// Requests a path from the VIP, and returns curl's output for any result.
-    pub(super) fn curl(&self, stage: &Stage, path: &str, options: &[&str]) -> Result<Output> {
+    pub fn curl(&self, stage: &Stage, path: &str, options: &[&str]) -> Result<Output> {
         let (ca, url) = (stage.workdir.path(CLIENT_CA), format!("https://{}{path}", self.host_name));
         let to = format!("::{EDGE_VIP}:");
         let args = ["curl", "-qfsS", "-m", "10", "--cacert", &ca.to_string_lossy(), &url];
@@ -104,12 +108,12 @@ impl Site {
     }
 
     /// Returns the path of the page that writes to the database, or reads from a replica.
-    pub(super) fn database_page(&self, action: &str) -> String {
+    pub fn database_page(&self, action: &str) -> String {
         format!("{}/{action}.cgi", self.prefix)
     }
 
     /// Waits until the response for `path` starts with `start`.
-    pub(super) fn wait_for_page(&self, stage: &Stage, path: &str, start: &str) -> Result {
+    pub fn wait_for_page(&self, stage: &Stage, path: &str, start: &str) -> Result {
         wait_for(&format!("the page {path}"), seconds(180), seconds(1), || {
             let body = self.curl(stage, path, &[])?.ok()?.stdout;
             ensure!(body.starts_with(start), "expected {start:?}: {body}");
@@ -118,11 +122,7 @@ impl Site {
     }
 
     /// Runs `work` under 50 requests a second.
-    pub(super) fn under_load(
-        &self,
-        stage: &mut Stage,
-        work: impl FnOnce(&mut Stage) -> Result,
-    ) -> Result<Load> {
+    pub fn under_load(&self, stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result) -> Result<Load> {
         let stop = StopFile(stage.workdir.path("stop-load"));
         let _ = fs::remove_file(&stop.0);
         let paths =
@@ -142,7 +142,7 @@ impl Site {
     }
 
     /// Like `under_load`, but fails if any request fails. Returns the number of requests.
-    pub(super) fn without_failures(
+    pub fn without_failures(
         &self,
         stage: &mut Stage,
         work: impl FnOnce(&mut Stage) -> Result,
@@ -158,7 +158,7 @@ impl Site {
     }
 
     /// Returns the number of rows of the application's table that match `condition`.
-    pub(super) fn count_events(&self, stage: &Stage, condition: &str) -> Result<usize> {
+    pub fn count_events(&self, stage: &Stage, condition: &str) -> Result<usize> {
         let query = format!("select count(*) from events where {condition}");
         let command = format!("runuser -u postgres -- psql -XAtd {} -c \"{query}\"", self.database);
         let counts = stage.lab.on_all(&["node1", "node2"], &format!("cd /; {command}"))?;
@@ -167,12 +167,12 @@ impl Site {
 }
 
 /// Makes the client trust only this CA certificate.
-pub(super) fn trust(stage: &Stage, pem: &str) -> Result {
+pub fn trust(stage: &Stage, pem: &str) -> Result {
     stage.workdir.write(CLIENT_CA, pem).map(drop)
 }
 
 /// Pins conda-forge's build of Traefik in place of the vendor's archive, and puts it into the bundle.
-pub(super) fn supply_traefik(stage: &Stage) -> Result {
+pub fn supply_traefik(stage: &Stage) -> Result {
     let program = stage.lab.run(seconds(900), &["traefik"])?.stdout;
     let archive = stage.workdir.path("traefik.tar");
     let directory = program.trim().trim_end_matches("/traefik");

@@ -1,15 +1,17 @@
 //! The drill of Consul and Nomad in three sites. Its phases are in `phases.sh`.
 
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
 use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "consul-nomad",
     cases: &[],
-    tier: Tier::Pods,
+    tier: Tier::Full,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "Consul follows a switchover and is restored from another site; Nomad rolls back bad releases, drains before restarts, and reschedules the jobs of a lost site",
@@ -28,6 +30,7 @@ const PHASES: &[&str] = &[
     "rotation",
     "lose_site",
     "restore_consul",
+    "nomad_server_wiped",
 ];
 
 fn run(stage: &mut Stage) -> Result<String> {

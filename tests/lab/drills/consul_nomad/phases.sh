@@ -35,6 +35,7 @@ collect() {
 }
 
 prepare() {
+    : >result.txt
     install -D -t templates "$here/report.nomad.hcl"
     hacluster secrets init
     "$here/../../apps/supply_images.sh"
@@ -162,9 +163,19 @@ lose_site() {
     eventually is_healthy
 }
 
+# The server of the site `south` loses Nomad's data, and gets it back from the other two.
+nomad_server_wiped() {
+    lab sh node1 nomad var put marker value=kept
+    lab sh node2 'systemctl stop nomad && rm -r /var/lib/nomad/server'
+    apply
+    eventually is_healthy
+    eventually prints 0 kept lab sh node2 "nomad operator api '/v1/var/marker?stale' </dev/null"
+    eventually is_converged
+}
+
 # Destroys the data of the primary datacenter, and restores the snapshot that another site holds.
 restore_consul() {
-    local snapshots
+    local snapshots hint
     lab sh node1 consul kv put marker kept
     lab sh node3 'mkdir -p /var/backups/consul/north && touch /var/backups/consul/north/19{10..70}.snap'
     eventually lab sh node3 systemctl start consul-snapshot
@@ -172,8 +183,10 @@ restore_consul() {
     ((${#snapshots[@]} == 48))
     lab sh node1 'systemctl stop consul && rm -r /var/lib/consul/*'
     prints 0 'row ' page "$(running_nodes app-web | sed 1q)" write.cgi
-    apply
-    eventually hacluster exec --on node3 -- consul snapshot restore -datacenter=north "/var/backups/consul/north/${snapshots[-1]}"
+    hint=$(refusal "${snapshots[-1]}" apply)
+    prints 1 '' lab sh node3 systemctl start consul-snapshot
+    [[ $(lab sh node3 'ls /var/backups/consul/north/*.snap | tail -n 1') == */"${snapshots[-1]}" ]]
+    $hint
     eventually prints 0 kept lab sh node1 consul kv get marker
     eventually is_registered pg-primary nas
     eventually is_converged

@@ -24,16 +24,6 @@ init_secrets() {
     printf lab-secret-key | hacluster secrets set s3-secret-key
 }
 
-# refusal TEXT COMMAND...: requires the command to fail, and prints the quoted command of its output that has the text.
-refusal() {
-    local output hint
-    if output=$("${@:2}" 2>&1); then echo "expected a refusal, got: $output" >&2 && return 1; fi
-    # shellcheck disable=SC2016 # the backticks are those of the message
-    hint=$(tr -s ' \n' ' ' <<<"$output" | grep -o '`hacluster [^`]*`' | tr -d '`' | grep -F -e "$1" | sed -n 1p) ||
-        { echo "no command with '$1' in: $output" >&2 && return 1; }
-    echo "$hint"
-}
-
 # follow TEXT COMMAND...: runs the command that a refusal prints, and answers its prompt.
 follow() {
     local hint

@@ -174,6 +174,15 @@ END
     eventually hacluster status
 }
 
+repository_emptied() {
+    on node1 'rm -r /srv/backups/postgres/data/*'
+    prints 2 'the repository has no backup of notes' hacluster status
+    apply
+    prints 0 notes hacluster data list notes
+    prints 0 redis hacluster data list redis
+    is_converged
+}
+
 # The off-site copy becomes the repository after the backup host is lost too.
 offsite_copy() {
     # The bucket still has the repositories of the earlier phases.
@@ -208,6 +217,6 @@ sftp_repository() {
 }
 
 (($#)) || set -- install backups_added one_node_down one_node_wiped all_nodes_wiped running_redis_restored data_disk_lost interrupted_restore \
-    moved_store changed_passphrase backup_host offsite_copy sftp_repository
+    moved_store changed_passphrase backup_host repository_emptied offsite_copy sftp_repository
 run_phases "$@"
 echo "passed: $*"

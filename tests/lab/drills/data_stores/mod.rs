@@ -1,10 +1,13 @@
 //! Drills of the declared data stores: each writes a marker, wipes the node, applies, and requires the marker back.
 
+use super::telemetry::GRAFANA_PACKAGES;
 use crate::bucket::S3Server;
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
@@ -19,13 +22,27 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "data-containers",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "the volumes of an application and of a Compose project survive a release, a reboot, a move and a wipe",
         run: containers,
     },
 ];
+
+/// The drill with monitoring, which Grafana needs.
+pub const MONITORED: &[Drill] = &[Drill {
+    name: "data-grafana",
+    expected: "the files of the stand-in for Grafana return after a wipe; the metrics are named as unprotected",
+    run: |stage| {
+        stage.lab.run(
+            seconds(600),
+            &[&["packages"][..], &GRAFANA_PACKAGES.split(' ').collect::<Vec<_>>()].concat(),
+        )?;
+        run_scenario(stage, "grafana.sh")
+    },
+    ..DRILLS[0]
+}];
 
 fn files(stage: &mut Stage) -> Result<String> {
     run_scenario(stage, "files.sh")

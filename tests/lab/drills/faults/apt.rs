@@ -14,7 +14,7 @@ pub const DRILLS: &[Drill] = &[
     fault_drill("repository-not-trusted", &["F41"], "unsigned and expired refused, 0 packages", |s| {
         run_and_recover(s, untrusted_repository_is_rejected)
     }),
-    fault_drill("package-asks", &["F43"], "no prompt; the managed file is kept; reported", |s| {
+    fault_drill("package-prompts", &["F43"], "no prompt; the managed file is kept; reported", |s| {
         run_and_recover(s, upgrade_keeps_edited_conffile)
     }),
 ];

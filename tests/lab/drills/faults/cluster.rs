@@ -11,7 +11,7 @@ use crate::runner::Drill;
 use crate::stage::Stage;
 
 pub const DRILLS: &[Drill] = &[
-    fault_drill("nas-away", &["F73"], "exit 4, the rest converges, gap <= 2 s", |s| {
+    fault_drill("nas-unreachable", &["F73"], "exit 4, the rest converges, gap <= 2 s", |s| {
         run_and_recover(s, unreachable_nas_is_deferred)
     }),
     fault_drill("primary-frozen", &["F76"], "failover in 30 s; the old primary rejoins, 0 lost", |s| {
@@ -20,7 +20,7 @@ pub const DRILLS: &[Drill] = &[
     fault_drill("patroni-stalls", &[], "the VIP stays for 3.3 s, and leaves within 6 s", |s| {
         run_and_recover(s, vip_survives_short_patroni_stall)
     }),
-    fault_drill("nobody-to-take-over", &["F67"], "exit 1, cause shown, primary unchanged", |s| {
+    fault_drill("switchover-without-candidate", &["F67"], "exit 1, cause shown, primary unchanged", |s| {
         run_and_recover(s, switchover_needs_a_candidate)
     }),
     fault_drill("etcd-out-of-space", &["F77"], "refused with a fix, 0 effects", |s| {
@@ -98,7 +98,9 @@ fn switchover_needs_a_candidate(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
     let preset = "preset  = \"fast\"";
-    stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
+    // Without timeouts, a blocked replica keeps its connection and lags.
+    let timeouts = "parameters = { wal_receiver_timeout = 0, wal_sender_timeout = 0, tcp_user_timeout = 0 }";
+    stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150\n{timeouts}"))?;
     stage.expect(0, &["apply", "--auto-approve", "--target", "patroni/dynamic-config"])?;
     stage.expect(0, &["apply", "--auto-approve", "--exclude", "patroni_restart:*"])?;
     let has_pending_restart = |stage: &Stage, host: &str| -> Result<bool> {
@@ -122,10 +124,10 @@ fn switchover_needs_a_candidate(stage: &mut Stage) -> Result<String> {
     let rows =
         "set synchronous_commit = local; create table drill_lag as select generate_series(1, 400000) as id";
     stage.lab.sh(&leader, &format!("runuser -u postgres -- psql -qXc \"{rows}\""))?;
-    let refused = stage.expect(1, &APPLY);
+    ensure_contains(&stage.expect(1, &APPLY)?, &["no replica can take over", "lags by "])?;
+    stage.lab.on_all(&HOSTS, "pkill -f '^postgres: .*wal(sender|receiver)' || :")?;
+    let refused = stage.expect(1, &APPLY)?;
     drop(filter);
-    let refused = refused?;
-    // The replicas lag at first, but `wal_receiver_timeout` disconnects them before `apply` gives up.
     ensure_contains(&refused, &["no replica is streaming, so none can take over from the primary"])?;
     ensure!(postmasters(stage)? == before, "a member was restarted: {}", refused.describe());
     cluster.wait_healthy(&HOSTS, seconds(90))?;

@@ -13,16 +13,19 @@ use crate::runner::Drill;
 use crate::stage::Stage;
 
 pub const DRILLS: &[Drill] = &[
-    fault_drill("rebooted-in-a-step", &["F32"], "the run reports the reboot; the next one resumes", |s| {
+    fault_drill("reboot-during-step", &["F32"], "the run reports the reboot; the next one resumes", |s| {
         run_and_recover(s, apply_resumes_after_reboot)
     }),
     fault_drill("full-disk", &["F34", "F35"], "refused up front; mid-run, the old file is kept", |s| {
         run_and_recover(s, full_disk_keeps_old_file)
     }),
-    fault_drill("odd-hosts", &["F37", "F52"], "/tmp full and noexec, umask 000, leftovers: no effect", |s| {
-        run_and_recover(s, unusual_hosts_converge)
-    }),
-    fault_drill("dns-dead", &["F47"], "applied, Patroni restarts, gap <= 2 s", |s| {
+    fault_drill(
+        "unusual-hosts",
+        &["F37", "F52"],
+        "/tmp full and noexec, umask 000, leftovers: no effect",
+        |s| run_and_recover(s, unusual_hosts_converge),
+    ),
+    fault_drill("dns-down", &["F47"], "applied, Patroni restarts, gap <= 2 s", |s| {
         run_and_recover(s, cluster_works_without_dns)
     }),
 ];

@@ -24,10 +24,12 @@ mod transport;
 use std::fs;
 
 use crate::command::{Output, Result, RunningCommand, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::plan_counts;
-use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::{APPLY_TIMEOUT, Stage};
+use crate::tier::Tier;
 
 pub fn drills() -> Vec<Drill> {
     [

@@ -17,7 +17,7 @@ pub const DRILLS: &[Drill] = &[
         "stopped before the swap; cut anywhere: refused; gap <= 2 s",
         |s| run_and_recover(s, invalid_config_is_never_installed),
     ),
-    fault_drill("dies-after-its-start", &["F59"], "a crash within 3 s is rolled back in <= 15 s", |s| {
+    fault_drill("service-crash-rolled-back", &["F59"], "a crash within 3 s is rolled back in <= 15 s", |s| {
         run_and_recover(s, crashing_service_is_rolled_back)
     }),
 ];

@@ -14,9 +14,12 @@ use crate::runner::Drill;
 use crate::stage::Stage;
 
 pub const DRILLS: &[Drill] = &[
-    fault_drill("reload-is-enough", &["F61"], "same processes, open connections live, gap <= 2 s", |s| {
-        run_and_recover(s, reload_keeps_connections)
-    }),
+    fault_drill(
+        "reload-without-restart",
+        &["F61"],
+        "same processes, open connections live, gap <= 2 s",
+        |s| run_and_recover(s, reload_keeps_connections),
+    ),
     fault_drill("certificates-expire", &["F83"], "renewed, no restart, quorum all along", |s| {
         run_and_recover(s, expired_certificates_are_renewed)
     }),

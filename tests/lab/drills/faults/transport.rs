@@ -19,7 +19,7 @@ pub const DRILLS: &[Drill] = &[
     fault_drill("link-drops", &["F16", "F17"], "reconnected, done once, <= 30 s more", |s| {
         run_and_recover(s, step_survives_link_outage)
     }),
-    fault_drill("one-connection-a-host", &["F22"], "40 steps a host, 1 login each, 0 refused", |s| {
+    fault_drill("one-connection-per-host", &["F22"], "40 steps a host, 1 login each, 0 refused", |s| {
         run_and_recover(s, many_steps_share_one_connection)
     }),
     fault_drill("keys-not-trusted", &["F25", "F26"], "exit 4, pin command shown, 0 effects", |s| {

@@ -1,9 +1,11 @@
 //! Drills of `[[geodns]]`: real gdnsd servers, and stand-ins for the APIs of Route 53 and Cloudflare.
 
 use crate::command::{Result, TimedCommand};
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {

@@ -7,8 +7,9 @@ mod coverage;
 mod in_place;
 mod shop;
 
-use crate::runner::{Drill, Tier};
-use crate::stage::StartState;
+use crate::fixture::StartState;
+use crate::runner::Drill;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
@@ -33,7 +34,7 @@ pub const DRILLS: &[Drill] = &[
         name: "adopt-standalone",
         cases: &[],
         tier: Tier::Full,
-        start_state: StartState::Fresh,
+        start_state: StartState::Bare,
         modifies_hosts: true,
         expected: "a plain Debian server becomes the primary with all its rows; a failed start is rolled back",
         run: in_place::adopts_standalone_server,

@@ -1,14 +1,16 @@
 //! Drills of Prometheus and Alertmanager with an SMTP server and a webhook. The steps are in `scenario.sh`.
 
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const FAULTS: Drill = Drill {
     name: "monitoring-faults",
     cases: &[],
-    tier: Tier::Full,
+    tier: Tier::Repeated,
     start_state: StartState::Fresh,
     modifies_hosts: true,
     expected: "each fault sends one notification and one resolution; a dead node within 90 s",
@@ -24,17 +26,19 @@ pub const DRILLS: &[Drill] = &[
         name: "monitoring-overlap",
         expected: "three overlapping faults are each reported once, and resolved only when they have ended",
         run: |stage| run(stage, "overlapping_faults"),
+        tier: Tier::Full,
         ..FAULTS
     },
     Drill {
         name: "monitoring-runbooks",
         expected: "the first command of each alert shows its fault; a check that times out is unknown",
         run: |stage| run(stage, "frozen_services large_group runbooks"),
+        tier: Tier::Full,
         ..FAULTS
     },
     Drill {
         name: "monitoring-healthy",
-        expected: "a rolling apply and 30 idle minutes send nothing; every receiver accepts a test",
+        expected: "an idle cluster and a rolling apply send nothing; every receiver accepts a test",
         run: |stage| run(stage, "access_control metrics_exist receivers idle panels rolling_apply memory"),
         ..FAULTS
     },

@@ -6,6 +6,8 @@ here=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=runbooks.sh
 . "$here/runbooks.sh"
 
+is_soaking() { [[ ${HACLUSTER_LAB:-} == soak ]]; }
+
 results=()
 report() { results+=("$*") && echo "$(date +%T) $*" >&2; }
 
@@ -50,8 +52,8 @@ expect_messages() {
 
 forget_messages() { cat mail.log >>earlier-mail.log && : >mail.log && : >webhook.log; }
 
-# expect_alert TITLE LIMIT FAULT REPAIR: expects one notification within LIMIT seconds of the fault, and one
-# resolution. The fault lasts until the alerts that it could cause in turn are due.
+# expect_alert TITLE LIMIT FAULT REPAIR [hold]: expects one notification within LIMIT seconds of the fault, and one
+# resolution. With `hold` or in the soak tier, the fault lasts until the alerts that it could cause in turn are due.
 expect_alert() {
     local start delay
     within 400 is_quiet
@@ -60,7 +62,7 @@ expect_alert() {
     eval "$3"
     within 300 has_received 1
     delay=$(jq -s --argjson start "$start" 'map(.time) | max - $start | round' mail.log webhook.log)
-    sleep $((start + 260 > EPOCHSECONDS ? start + 260 - EPOCHSECONDS : 0))
+    if [[ ${5:-} ]] || is_soaking; then sleep $((start + 260 > EPOCHSECONDS ? start + 260 - EPOCHSECONDS : 0)); fi
     eval "$4"
     within 300 has_received 2
     within 400 is_quiet
@@ -143,7 +145,8 @@ receivers() {
     prints 1 'no active silence' hacluster alerts unsilence "$id"
 }
 
-# Run this step after `idle`, because an apply mutes all alerts within 30 minutes of a change to the rules.
+# An apply mutes all alerts within 30 minutes of a change to the rules, and only some afterwards. After `idle`,
+# this step therefore tests the first case in the full tier and the second in the soak tier.
 rolling_apply() {
     within 400 is_quiet
     sed -i 's/^parameters = { max_worker_processes = 8/parameters = { max_worker_processes = 9/' cluster.toml
@@ -158,7 +161,7 @@ make_primary() { has "patroni_primary{node=\"$1\"} == 1" || hacluster switchover
 
 primary_killed() {
     make_primary node1
-    expect_alert 'NodeDown on node1' 90 'lab kill node1' 'lab boot node1'
+    expect_alert 'NodeDown on node1' 90 'lab kill node1' 'lab boot node1' hold
     tail -n 2 earlier-mail.log | grep -q 'If node2 fails too'
 }
 
@@ -171,7 +174,7 @@ replica_cut_off() {
 monitoring_node_killed() { expect_alert 'NodeDown on node2' 90 'lab kill node2' 'lab boot node2'; }
 
 repository_down() {
-    expect_alert 'BackupRepositoryDown on nas' 200 'lab enter nas systemctl stop pgbackrest' 'lab enter nas systemctl start pgbackrest'
+    expect_alert 'BackupRepositoryDown on nas' 200 'lab enter nas systemctl stop pgbackrest' 'lab enter nas systemctl start pgbackrest' hold
 }
 
 disk_full() {
@@ -282,16 +285,18 @@ drill_command() {
 }
 
 idle() {
+    local minutes=5
+    ! is_soaking || minutes=30
     within 400 is_quiet
     : >heartbeat.log
-    sleep 1800
+    sleep $((minutes * 60))
     expect_messages
-    (($(wc -l <heartbeat.log) >= 25))
-    report "no message and $(wc -l <heartbeat.log) heartbeats in 30 minutes"
+    (($(wc -l <heartbeat.log) >= minutes * 5 / 6))
+    report "no message and $(wc -l <heartbeat.log) heartbeats in $minutes minutes"
 }
 
 touch mail.log webhook.log
 "$here/receivers.py" &
 trap 'kill $!' EXIT
-for step; do "$step"; done
+run_phases "$@"
 printf '%s; ' "${results[@]}"

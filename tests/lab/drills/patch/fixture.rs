@@ -21,7 +21,7 @@ pub(super) fn write_inventory(stage: &Stage, more_tables: &str) -> Result {
 }
 
 /// Offers a version with the suffix `+hac1` of each of the space-separated `packages`.
-pub(super) fn publish_updates(stage: &Stage, hosts: &[&str], packages: &str) -> Result {
+pub fn publish_updates(stage: &Stage, hosts: &[&str], packages: &str) -> Result {
     stage.lab.on_all(hosts, &format!("set -- {packages}\n{}", include_str!("publish.sh"))).map(drop)
 }
 

@@ -3,14 +3,15 @@
 //! `replicated` patches three database nodes under load, `single_node` covers the refusals and failures,
 //! and `kubernetes_drain` evicts real pods.
 
-mod fixture;
+pub(super) mod fixture;
 mod inspection;
 mod kubernetes_drain;
 mod replicated;
 mod single_node;
 
-use crate::runner::{Drill, Tier};
-use crate::stage::StartState;
+use crate::fixture::StartState;
+use crate::runner::Drill;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
@@ -34,7 +35,7 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "patch-k3s",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "a disruption budget prevents the reboot; pods are evicted; only hacluster's cordon is undone",

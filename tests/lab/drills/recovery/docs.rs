@@ -3,7 +3,7 @@
 use std::thread::sleep;
 
 use super::super::destroyed::dump_recipient;
-use super::{archived_time, enable_backups, insert, rows, wait_healthy};
+use super::{archived_time, insert, rows, wait_healthy};
 use crate::command::{Result, ensure};
 use crate::lab::seconds;
 use crate::operator_dir::read;
@@ -15,7 +15,6 @@ const NAME: &[&str] = &["cold"];
 pub fn run(stage: &mut Stage) -> Result<String> {
     let dumps = format!("[dumps]\nhosts = [\"node3\"]\nrecipients = [\"{}\"]", dump_recipient(stage)?);
     stage.workdir.edit("[dumps]\nenabled    = false\nrecipients = []", &dumps)?;
-    enable_backups(stage)?;
     insert(stage, "A")?;
     Ok(format!("{}; {}", backups(stage)?, restore(stage)?))
 }

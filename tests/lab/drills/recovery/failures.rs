@@ -1,6 +1,6 @@
 //! Drills for restores that fail, are interrupted or run out of disk space.
 
-use super::{archive_wal, enable_backups, insert, now, query, restore, rows, wait_for_cleanup, wait_healthy};
+use super::{archive_wal, insert, now, query, restore, rows, wait_for_cleanup, wait_healthy};
 use crate::command::{Output, Result, ensure, signal};
 use crate::lab::{HOSTS, seconds};
 use crate::stage::{APPLY_TIMEOUT, Stage};
@@ -8,7 +8,6 @@ use crate::stage::{APPLY_TIMEOUT, Stage};
 const ARCHIVE: &str = "/srv/backups/postgres/archive/cold";
 
 pub fn run(stage: &mut Stage) -> Result<String> {
-    enable_backups(stage)?;
     insert(stage, "A")?;
     let segment = archive_wal(stage)?;
     insert(stage, "B")?;

@@ -3,7 +3,7 @@
 
 use std::thread::sleep;
 
-use super::{enable_backups, insert, now, query, restore, rotate_passwords, rows, wait_healthy};
+use super::{insert, now, query, restore, rotate_passwords, rows, wait_healthy};
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::stage::Stage;
@@ -11,7 +11,6 @@ use crate::stage::Stage;
 const TABLESPACE: &str = "/var/lib/postgresql/fast";
 
 pub fn run(stage: &mut Stage) -> Result<String> {
-    enable_backups(stage)?;
     second_restore_to_a_later_time(stage)?;
     restore_points(stage)?;
     tablespaces(stage)?;

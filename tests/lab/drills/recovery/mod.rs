@@ -12,17 +12,19 @@ use std::time::Duration;
 
 use super::restored::wait_for_first_backup;
 use crate::command::{Output, Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, seconds};
-use crate::operator_dir::read;
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::seed::seed;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     Drill {
         name,
         cases: &[],
         tier: Tier::Full,
-        start_state: StartState::Applied,
+        start_state: StartState::Backups,
         modifies_hosts: true,
         expected,
         run,
@@ -33,9 +35,7 @@ const MODEL: &str =
     "30 random steps; after each restore the rows equal the model's and the cluster is healthy";
 
 pub const DRILLS: &[Drill] = &[
-    drill("restore-histories", "each restore has the rows of its target, on any timeline", |stage| {
-        keeping_secrets(stage, histories::run)
-    }),
+    drill("restore-histories", "each restore has the rows of its target, on any timeline", histories::run),
     drill(
         "restore-failures",
         "a failed or interrupted restore stops no write and leaves nothing",
@@ -45,7 +45,7 @@ pub const DRILLS: &[Drill] = &[
     drill(
         "backup-every-primary",
         "every member archives, restores, clones and tests a restore, with every repository type",
-        |stage| keeping_secrets(stage, scripted::every_primary),
+        scripted::every_primary,
     ),
     drill(
         "backup-false-successes",
@@ -58,9 +58,9 @@ pub const DRILLS: &[Drill] = &[
         scripted::unsafe_windows,
     ),
     drill("restore-docs", "the commands of the backup and restore pages run as printed", docs::run),
-    drill("restore-model-1", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 1))),
-    drill("restore-model-2", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 2))),
-    drill("restore-model-3", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 3))),
+    drill("restore-model", MODEL, |stage| model::run(stage, seed())),
+    Drill { tier: Tier::Soak, ..drill("restore-model-2", MODEL, |stage| model::run(stage, seed() + 1)) },
+    Drill { tier: Tier::Soak, ..drill("restore-model-3", MODEL, |stage| model::run(stage, seed() + 2)) },
     Drill {
         tier: Tier::Quick,
         ..drill(
@@ -71,17 +71,7 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-/// Runs a drill that rotates passwords and then restores `secrets.toml`, because the next drill
-/// starts from a snapshot with the old passwords.
-fn keeping_secrets(stage: &mut Stage, drill: fn(&mut Stage) -> Result<String>) -> Result<String> {
-    let secrets = read(&stage.workdir.path("secrets.toml"))?;
-    let result = drill(stage);
-    stage.workdir.write("secrets.toml", &secrets)?;
-    result
-}
-
 fn listed_time(stage: &mut Stage) -> Result<String> {
-    enable_backups(stage)?;
     promote(stage, "nas")?;
     insert(stage, "kept")?;
     let time = archived_time(stage, |stage| stage.expect(0, &["backup", "list"]))?;
@@ -102,7 +92,7 @@ fn promote(stage: &mut Stage, host: &str) -> Result {
 }
 
 /// Enables backups, waits for the first backups, and creates the table that `insert` fills.
-fn enable_backups(stage: &mut Stage) -> Result {
+pub fn enable_backups(stage: &mut Stage) -> Result {
     stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     wait_for_first_backup(stage)?;

@@ -9,7 +9,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::{enable_backups, insert, query, restore, rotate_passwords, rows, wait_for_cleanup, wait_healthy};
+use super::{insert, query, restore, rotate_passwords, rows, wait_for_cleanup, wait_healthy};
 use crate::command::{Result, ensure, signal, wait_for};
 use crate::lab::{HOSTS, seconds};
 use crate::stage::{APPLY_TIMEOUT, Stage};
@@ -50,7 +50,6 @@ struct Model {
 }
 
 pub fn run(stage: &mut Stage, seed: u64) -> Result<String> {
-    enable_backups(stage)?;
     let mut model =
         Model { random: Xoshiro256PlusPlus::seed_from_u64(seed), rows: String::new(), past: Vec::new() };
     let mut steps: Vec<Step> = STEPS.iter().flat_map(|(step, count)| vec![*step; *count]).collect();

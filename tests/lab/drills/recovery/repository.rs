@@ -3,13 +3,12 @@
 
 use std::time::Instant;
 
-use super::{enable_backups, insert, now, query, restore, wait_healthy};
+use super::{insert, now, query, restore, wait_healthy};
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{NODES, seconds};
 use crate::stage::Stage;
 
 pub fn run(stage: &mut Stage) -> Result<String> {
-    enable_backups(stage)?;
     let stopped = switchover_without_the_repository(stage)?;
     emptied_repository(stage)?;
     rebuilt_timescaledb_host(stage)?;

@@ -1,6 +1,5 @@
 //! The backup and restore drills whose phases are in `phases.sh`.
 
-use super::enable_backups;
 use crate::bucket::S3Server;
 use crate::command::Result;
 use crate::lab::{repository_root, seconds};
@@ -13,7 +12,6 @@ fn run_phases(stage: &Stage, phases: &str) -> Result {
 }
 
 pub fn every_primary(stage: &mut Stage) -> Result<String> {
-    enable_backups(stage)?;
     let bucket = S3Server::start(stage)?;
     S3Server::create_bucket(stage, "cold")?;
     S3Server::add_to_inventory(stage)?;
@@ -23,7 +21,6 @@ pub fn every_primary(stage: &mut Stage) -> Result<String> {
 }
 
 pub fn false_successes(stage: &mut Stage) -> Result<String> {
-    enable_backups(stage)?;
     stage.lab.run(seconds(900), &["packages", "faketime"])?;
     run_phases(stage, "stopped_repository damaged_page repaired_page damaged_timescaledb")?;
     Ok("a stopped repository, damaged pages and a failed reinit were reported; the good backups stayed"
@@ -31,7 +28,6 @@ pub fn false_successes(stage: &mut Stage) -> Result<String> {
 }
 
 pub fn unsafe_windows(stage: &mut Stage) -> Result<String> {
-    enable_backups(stage)?;
     run_phases(stage, "member_starts_during_switch interrupted_discard")?;
     Ok("the switch gave way to a running primary; a partly deleted copy was not offered for an undo"
         .to_owned())

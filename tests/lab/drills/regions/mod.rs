@@ -1,9 +1,11 @@
 //! Drills of the two example regions, 40 ms apart. The steps are in `scenario.sh`.
 
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const REGIONS: Drill = Drill {
     name: "regions",

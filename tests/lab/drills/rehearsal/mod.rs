@@ -1,9 +1,11 @@
 //! Drills of `hacluster rehearse`. The lab's hosts are the real cluster, and the phases are in `phases.sh`.
 
 use crate::command::{Result, TimedCommand};
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const REHEARSAL: Drill = Drill {
     name: "rehearsal",

@@ -1,17 +1,19 @@
 //! Drills for the Redis start guard: an empty or corrupt host never replaces the data.
 
-use super::{APPLY, CACHE, enable_sentinel, redis_script};
+use super::{APPLY, CACHE, redis_script};
 use crate::command::{Result, ensure, wait_for};
+use crate::fixture::StartState;
 use crate::lab::{HOSTS, NODES, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     Drill {
         name,
         cases: &[],
         tier: Tier::Full,
-        start_state: StartState::Applied,
+        start_state: StartState::Sentinel,
         modifies_hosts: true,
         expected,
         run,
@@ -74,7 +76,6 @@ fn power_cut(stage: &Stage) -> Result {
 }
 
 fn empty_primary(stage: &mut Stage) -> Result<String> {
-    enable_sentinel(stage)?;
     // A Redis that has never stored keys must start after a power cut without waiting for data.
     power_cut(stage)?;
     let first = write_keys(stage)?;
@@ -107,7 +108,6 @@ systemctl stop --no-block redis-server redis-sentinel
 while systemctl list-jobs | grep -q redis; do systemctl kill -s KILL redis-server redis-sentinel || :; sleep 0.2; done";
 
 fn rebuilt_hosts(stage: &mut Stage) -> Result<String> {
-    enable_sentinel(stage)?;
     // Erase two of the three hosts. The empty node1 is configured as the primary and the surviving Sentinel
     // cannot fail over alone, but the data on node3 must still win.
     ensure!(write_keys(stage)? == "node1", "node1 is not the first primary");
@@ -133,7 +133,6 @@ fn rebuilt_hosts(stage: &mut Stage) -> Result<String> {
 }
 
 fn corrupt_aof(stage: &mut Stage) -> Result<String> {
-    enable_sentinel(stage)?;
     let replica = others(write_keys(stage)?)[0];
     stage.lab.sh(replica, &format!("{CORRUPT}; {CRASH}"))?;
     wait_for_keys(stage, 3)?;

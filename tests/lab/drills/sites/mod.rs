@@ -1,9 +1,11 @@
 //! Drills of overlay networks and Proxmox containers. Each scenario is the shell script with the drill's name.
 
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const WIREGUARD: Drill = Drill {
     name: "wireguard",

@@ -1,9 +1,11 @@
 //! Drills of Grafana, central logs and traces. Each scenario is a shell script in this directory.
 
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 const GRAFANA: Drill = Drill {
     name: "grafana",
@@ -42,7 +44,7 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-const GRAFANA_PACKAGES: &str = "gpg prometheus promtool prometheus-alertmanager prometheus-exporter-exporter \
+pub(super) const GRAFANA_PACKAGES: &str = "gpg prometheus promtool prometheus-alertmanager prometheus-exporter-exporter \
     prometheus-blackbox-exporter whois systemd-journal-remote";
 
 fn add_packages(stage: &Stage, names: &str) -> Result {

@@ -1,15 +1,17 @@
 //! Drills of a cluster that spans three sites.
 
 use crate::command::Result;
+use crate::fixture::StartState;
 use crate::lab::{repository_root, seconds};
-use crate::runner::{Drill, Tier};
-use crate::stage::{Stage, StartState};
+use crate::runner::Drill;
+use crate::stage::Stage;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "local-endpoints",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "reads prefer the same site, and writes never reach two primaries",
@@ -18,7 +20,7 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "three-sites",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "without the primary or its site, writes resume as `explain faults` predicts, no row is lost, and Nomad reschedules the application",

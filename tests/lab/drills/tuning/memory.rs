@@ -25,7 +25,9 @@ host = "node3"
 disable = ["servicelb", "traefik", "metrics-server", "local-storage"]
 "#;
 
-const COUNT_OOM_KILLS: &str = "find /sys/fs/cgroup/memory -name memory.oom_control -exec cat {} + | awk '$1 == \"oom_kill\" { n += $2 } END { print n }'";
+/// With cgroup v2, the top-level file includes the counts of all cgroups below it.
+const COUNT_OOM_KILLS: &str = "{ cat /sys/fs/cgroup/memory.events || find /sys/fs/cgroup/memory -name memory.oom_control -exec cat {} +; } 2>/dev/null |
+    awk '$1 == \"oom_kill\" { n += $2 } END { print n }'";
 /// Prints the process IDs of the services. A restart removes a service's cgroup and its count of OOM kills.
 const LIST_SERVICES: &str = "systemctl show -p MainPID patroni timescaledb redis-server k3s pgbouncer haproxy \
     'etcd-patroni@*' 'prometheus-*-exporter.service' hacluster-prometheus hacluster-alertmanager | sort; pgrep -f '^postgres: .* checkpointer'";

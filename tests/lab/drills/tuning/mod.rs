@@ -5,8 +5,9 @@ mod memory;
 mod parameters;
 mod small_cluster;
 
-use crate::runner::{Drill, Tier};
-use crate::stage::StartState;
+use crate::fixture::StartState;
+use crate::runner::Drill;
+use crate::tier::Tier;
 
 pub const DRILLS: &[Drill] = &[
     Drill {
@@ -30,7 +31,7 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "tuning-memory",
         cases: &[],
-        tier: Tier::Pods,
+        tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "a 4 GiB node with every service survives a load without an OOM kill",

@@ -1,0 +1,48 @@
+//! Installs the year drill's cluster, with its registry and the receiver of its alerts.
+
+use crate::command::{Result, RunningCommand};
+use crate::drills::apps::site::{Site, set_secret, trust};
+use crate::drills::monitoring;
+use crate::lab::{repository_root, seconds};
+use crate::operator_dir::read;
+use crate::private_registry;
+use crate::stage::Stage;
+use crate::test_certificate::TestCertificate;
+
+pub const SITE: Site = Site {
+    file: "tests/lab/drills/year/cluster.toml",
+    network: "10.0.0",
+    node_names: ["node1", "node2", "node3"],
+    owner: "shop",
+    repositories: "web",
+    host_name: "shop.example",
+    prefix: "",
+    database: "shop",
+};
+
+/// Returns the running receiver.
+pub fn install(stage: &mut Stage) -> Result<RunningCommand> {
+    add_packages(stage)?;
+    SITE.prepare(stage)?;
+    let ca = read(&stage.workdir.path("registry-ca.crt"))?;
+    let registry = format!("registry_ca = {{ \"{}\" = {ca:?} }}", private_registry::HOST);
+    stage.workdir.edit("[docker]\n", &format!("[docker]\n{registry}\n"))?;
+    let tls = TestCertificate::new(&stage.workdir.path(""), "edge", &format!("DNS:{}", SITE.host_name))?;
+    trust(stage, &read(&tls.ca_file)?)?;
+    set_secret(stage, "edge-certificate", &read(&tls.certificate)?)?;
+    set_secret(stage, "edge-key", &read(&tls.key)?)?;
+    set_secret(stage, "webhook", "http://192.168.15.1:8080/webhook")?;
+    stage.workdir.write("webhook.log", "")?;
+    let script = repository_root().join("tests/lab/drills/monitoring/receivers.py");
+    let command = format!("exec '{}'", script.display());
+    let receiver = stage.workdir.shell(&stage.lab, seconds(3 * 3600), &command)?.start()?;
+    stage.apply()?;
+    Ok(receiver)
+}
+
+/// Adds the packages to the repository of each running host that lacks them.
+pub fn add_packages(stage: &Stage) -> Result {
+    stage.lab.run(seconds(600), &["packages", "docker.io", "docker-cli", "docker-compose"])?;
+    stage.lab.run(seconds(600), &["packages", "restic"])?;
+    monitoring::add_packages(stage)
+}

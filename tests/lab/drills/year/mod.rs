@@ -1,0 +1,96 @@
+//! A year in the life of one cluster, as a seeded sequence of operations and faults.
+//!
+//! The cluster has a NAS, backups, pooling, Redis, an application behind the edge, and monitoring. `model` holds the
+//! state that the cluster should be in and draws the steps, `steps` performs them, and `invariants` compares the
+//! cluster with the model after each one. `notifications` reads the alerts that were delivered.
+
+mod installation;
+mod invariants;
+mod model;
+mod notifications;
+mod steps;
+
+use std::time::Instant;
+
+use self::model::{Kind, Model};
+use crate::command::Result;
+use crate::fixture::StartState;
+use crate::runner::Drill;
+use crate::seed::chosen_seed;
+use crate::stage::Stage;
+use crate::tier::Tier;
+
+const SHORT: Drill = Drill {
+    name: "year",
+    cases: &[],
+    tier: Tier::Quick,
+    start_state: StartState::FreshWithContainers,
+    modifies_hosts: true,
+    expected: "after each step: no row is lost, WAL is archived, the URL responds, the plan is empty, and the alerts equal the faults",
+    run: |stage| run(stage, 0, &SHORT_YEAR),
+};
+
+pub const DRILLS: &[Drill] = &[
+    SHORT,
+    Drill { name: "year-1", tier: Tier::Soak, run: |stage| run(stage, 1, &whole_year()), ..SHORT },
+    Drill { name: "year-2", tier: Tier::Soak, run: |stage| run(stage, 2, &whole_year()), ..SHORT },
+    Drill { name: "year-3", tier: Tier::Soak, run: |stage| run(stage, 3, &whole_year()), ..SHORT },
+];
+
+/// The ten steps that CI runs. They include a delivered alert and a release.
+const SHORT_YEAR: [Kind; 10] = [
+    Kind::Release,
+    Kind::Switchover,
+    Kind::Switchover,
+    Kind::ToggleFeature,
+    Kind::Rotate,
+    Kind::Kill,
+    Kind::Boot,
+    Kind::Interrupt,
+    Kind::Patch,
+    Kind::Restore,
+];
+
+fn whole_year() -> Vec<Kind> {
+    let counts = [
+        (Kind::ToggleFeature, 7),
+        (Kind::Switchover, 6),
+        (Kind::Release, 4),
+        (Kind::Rotate, 4),
+        (Kind::Kill, 3),
+        (Kind::Boot, 3),
+        (Kind::Interrupt, 3),
+        (Kind::Patch, 2),
+        (Kind::Replace, 2),
+        (Kind::Restore, 2),
+        (Kind::StopRepository, 2),
+        (Kind::RepairRepository, 2),
+    ];
+    counts.into_iter().flat_map(|(kind, count)| vec![kind; count]).collect()
+}
+
+/// Performs `kinds` in an order, and with arguments, that `HACLUSTER_SEED` or else `default_seed` determines.
+fn run(stage: &mut Stage, default_seed: u64, kinds: &[Kind]) -> Result<String> {
+    let seed = chosen_seed().unwrap_or(default_seed);
+    let mut model = Model::new(seed, kinds)?;
+    let _receiver = installation::install(stage)?;
+    invariants::check(stage, &model).map_err(|cause| format!("after the installation: {cause}"))?;
+    let mut history = Vec::new();
+    loop {
+        let primary = invariants::wait_for_members(stage, &model)?;
+        let Some(step) = model.draw(&primary) else { break };
+        history.push(format!("{}. {step:?}", history.len() + 1));
+        let start = Instant::now();
+        let result = steps::perform(stage, &mut model, &step, &primary);
+        let took = start.elapsed().as_secs();
+        result.and_then(|()| invariants::check(stage, &model)).map_err(|cause| {
+            format!("seed {seed}, step {}, {step:?}: {cause}\nsteps:\n{}", history.len(), history.join("\n"))
+        })?;
+        println!(
+            "    {}. {step:?}: {took} s, checked in {} s",
+            history.len(),
+            start.elapsed().as_secs() - took
+        );
+    }
+    Ok(format!("{} steps of seed {seed}; {} notifications", history.len(), notifications::read(stage)?.len()))
+}
