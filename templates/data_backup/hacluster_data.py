@@ -33,6 +33,8 @@ LIVE_ATTEMPTS = 3
 STOPPED_LOCK_SECONDS = 30
 # The time that `plan` and `status` wait for the repository.
 PROBE_SECONDS = 4
+# The time that another node has to take a backup that this node has left to it.
+OTHER_NODE_SECONDS = 900
 SPARE_BYTES = 1 << 30
 DAY = 86400
 
@@ -377,7 +379,11 @@ class Store:
 
     def has_lost_backups(self) -> bool:
         """Returns whether the repository was emptied or replaced after a backup. Without a response, it was not."""
-        if "last_run" not in self.state() or self.is_backup_running():
+        state = self.state()
+        if "last_run" not in state or self.is_backup_running():
+            return False
+        was_left_to_another = state["last_run"] != state.get("last_backup")
+        if was_left_to_another and time.time() < state["last_run"] + OTHER_NODE_SECONDS:
             return False
         try:
             return not self.own_backups(PROBE_SECONDS)
