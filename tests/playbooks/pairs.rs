@@ -28,9 +28,6 @@ use project::Project;
 
 const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/pairs");
 
-/// Outside the full tier, the real programs check one in this many inventories.
-const SAMPLE_STEP: usize = 2;
-
 /// Applies `work` to all items, with one thread for each core.
 fn map_in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
@@ -89,16 +86,19 @@ fn every_pair_is_refused_or_passes_the_checks() {
     let numbered: Vec<_> = rows.iter().enumerate().collect();
     let written = map_in_parallel(&numbered, |(number, choice)| {
         let directory = output.join(format!("{number:03}"));
-        let objects = renderer.write(&Project::new(&factors, choice), &factors.describe(choice), &directory);
-        (directory, objects)
+        renderer.write(&Project::new(&factors, choice), &factors.describe(choice), directory)
     });
     println!("{:?}: rendered the inventories", start.elapsed());
+    for playbook in playbook::built_in().unwrap().iter().filter(|playbook| !playbook.steps().is_empty()) {
+        let is_used = written.iter().any(|cluster| cluster.playbooks.contains(&*playbook.name));
+        assert!(is_used, "no level in factors.toml runs a step of {}", playbook.name);
+    }
 
-    let (directories, objects): (Vec<PathBuf>, Vec<_>) = written.into_iter().unzip();
+    let directories: Vec<PathBuf> = written.iter().map(|cluster| cluster.directory.clone()).collect();
     run_checks("static", &directories);
     println!("{:?}: checked ports, paths, connections and alerts", start.elapsed());
-    run_checks("programs", &crate::tier::sample(directories, SAMPLE_STEP));
-    check_objects(crate::tier::sample(objects, SAMPLE_STEP).into_iter().flatten().collect());
+    run_checks("programs", &directories);
+    check_objects(written.into_iter().flat_map(|cluster| cluster.objects).collect());
     println!("{:?}: ran the real programs", start.elapsed());
 }
 

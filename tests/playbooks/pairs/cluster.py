@@ -57,6 +57,10 @@ class Cluster:
         self.warnings = description["warnings"]
         self.certificate, self.key = description["certificate"], description["key"]
         self.nodes = [Node(node) for node in description["nodes"]]
+        # TrueNAS and Proxmox have no declared ports, but hacluster logs in to them.
+        for node, host in zip(self.nodes, self.variables["hosts"], strict=True):
+            if not node.ports:
+                node.ports = [{"name": "ssh", "number": host["ssh_port"], "protocol": "tcp", "clients": []}]
         self.other_region = [Node(node) for node in description["other_region"] or []]
 
     def with_role(self, role):

@@ -74,7 +74,7 @@ def check(cluster, counts):
             installed = installed_with(release, names)
             faults = [*missing_accounts(node, installed)]
             if cluster.system.startswith("debian"):
-                faults += [*missing_packages(cluster, names), *missing_programs(node, release, installed)]
+                faults += [*missing_packages(cluster, names), *missing_programs(node, release, names)]
             yield from ((node, fault) for fault in faults)
 
 
@@ -85,15 +85,32 @@ def missing_packages(cluster, names):
             yield f"{cluster.system} has no package {name}"
 
 
-def missing_programs(node, release, installed):
+@cache
+def required_packages(playbook):
+    """Returns the packages in a playbook, in the one that assigns its role, and in all that these need."""
+    path = f"../../../playbooks/{playbook}.toml"
+    if not (HERE / path).exists():
+        return set()
+    tables = read_table(path)
+    header, names = tables["playbook"], set()
+    for listed in (step["package"] for step in tables.get("step", []) if "package" in step):
+        names.update(*(listed.values() if isinstance(listed, dict) else [listed]))
+    needed = {"base", *header.get("needs", []), header.get("on", playbook).replace("_gateway", "-gateway")}
+    return names.union(*map(required_packages, needed - {playbook}))
+
+
+def missing_programs(node, release, packages):
+    """Only the packages of a file's own prerequisites count, because the other playbooks are optional."""
     owners = program_owners(release)
     for path, file in node.files.items():
+        names = packages & (required_packages(file.playbook) | set(SETTINGS["relies_on"].get(path, [])))
+        installed = installed_with(release, names)
         named = re.findall(r"(?m)^Exec\w+=[-+!@]*(?:/usr)?/s?bin/(\S+)", file.text)
         named += re.findall(r"\A#!(?:/usr)?/bin/(?:env )?(\S+)", file.text)
         named += re.findall(r"\A[\w-]+", file.fields["validate"] or "")
         for program in named:
             if program in owners and owners[program] not in installed:
-                yield f"{path} needs {program}, but no playbook installs {owners[program]} on the node"
+                yield f"{path} needs {program}, but {file.playbook} does not require {owners[program]}"
 
 
 def missing_accounts(node, installed):

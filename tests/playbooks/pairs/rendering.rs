@@ -1,7 +1,8 @@
 //! Renders an accepted inventory into `cluster.json`, the description of its nodes that `check.py` reads.
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use hacluster::expand::{Resource, expand_stores};
@@ -16,6 +17,15 @@ use serde_json::{Value, json};
 
 use super::project::Project;
 use crate::playbooks::{Cluster, NOW};
+
+/// A cluster whose description has been written.
+pub(super) struct WrittenCluster {
+    pub(super) directory: PathBuf,
+    /// The playbooks that have resources.
+    pub(super) playbooks: BTreeSet<String>,
+    /// The Kubernetes objects, as YAML.
+    pub(super) objects: Vec<String>,
+}
 
 pub(super) struct ClusterRenderer {
     /// All clusters share their secrets, so that equal files are checked once.
@@ -63,9 +73,9 @@ impl ClusterRenderer {
         cluster
     }
 
-    /// Writes the inventory and its description into `directory`, and returns its Kubernetes objects.
-    pub(super) fn write(&self, project: &Project, levels: &str, directory: &Path) -> Vec<String> {
-        fs::create_dir_all(directory).unwrap();
+    /// Writes the inventory and its description into `directory`.
+    pub(super) fn write(&self, project: &Project, levels: &str, directory: PathBuf) -> WrittenCluster {
+        fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join("cluster.toml"), format!("# {levels}\n{}", project.text)).unwrap();
         let cluster = self.cluster(project.load("cluster.toml").unwrap());
         let context = cluster.inventory.context();
@@ -86,7 +96,11 @@ impl ClusterRenderer {
         let resources = nodes.iter().flat_map(|node| node["resources"].as_array().unwrap());
         let manifests = resources.filter(|resource| resource["kind"] == "manifest");
         let texts = manifests.filter_map(|manifest| manifest["text"].as_str());
-        texts.flat_map(|text| text.split("\n---\n")).map(str::to_owned).collect()
+        WrittenCluster {
+            directory,
+            playbooks: cluster.resources.iter().map(|resource| resource.playbook.to_string()).collect(),
+            objects: texts.flat_map(|text| text.split("\n---\n")).map(str::to_owned).collect(),
+        }
     }
 }
 
