@@ -127,6 +127,7 @@ impl<'a> Apply<'a> {
         let is_selected = |host: &String| self.selection.affects_host(host, self.planner.resources);
         let unreachable = self.observed.unreachable.keys().any(is_selected);
         let mut summary = RunSummary { run: run.clone(), unreachable, ..RunSummary::default() };
+        let unreachable_causes: BTreeSet<String> = self.plan.deferred.values().cloned().collect();
         let parallelism = self.take_parallelism();
         let worker = self.into_worker(run, lock, journal, &deferred);
         let mut schedule = Schedule::new(worker.planner.graph, worker.planner.resources, tasks, &deferred)
@@ -137,6 +138,8 @@ impl<'a> Apply<'a> {
         let has_drained =
             Box::pin(run_schedule(&worker, &mut schedule, &mut summary, limit, &mut stops)).await;
         summary.aborted = !has_drained;
+        // A selected change can depend on an unreachable host that is not selected.
+        summary.unreachable |= summary.deferred.iter().any(|(_, cause)| unreachable_causes.contains(cause));
         for (index, because) in deferred {
             summary.deferred.push((worker.planner.resources[index].id.to_string(), because));
         }

@@ -23,7 +23,8 @@ pub struct RunSummary {
     pub deferred: Vec<(String, String)>,
     /// The ids of resources that still differ after they were applied. Each entry indicates a bug.
     pub unconverged: Vec<String>,
-    /// Whether a selected host was unreachable, or a resource could not be probed after the run.
+    /// Whether a selected host or one that a selected change needs was unreachable, or a resource could not be
+    /// probed after the run.
     pub unreachable: bool,
     pub interrupted: bool,
     /// Whether the run returned without waiting for running work or for its final phase.

@@ -125,8 +125,8 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
         releases::check_bad_releases(stage, site, "web")
     })?;
     edge::check_routes_and_options(stage, site)?;
-    edge::check_lost_certificates_are_issued_again(stage, site)?;
     let gap = faults::lose_active_edge(stage, site)?;
+    edge::check_lost_certificates_are_issued_again(stage, site)?;
     deploy_tools::check_compose(stage)?;
     deploy_tools::check_restore_from_dump(stage)?;
     let recovery = faults::cut_all_power(stage, site)?;
