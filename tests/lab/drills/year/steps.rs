@@ -51,17 +51,7 @@ pub fn perform(stage: &mut Stage, model: &mut Model, step: &Step, primary: &str)
 
 fn change_cluster(stage: &mut Stage, model: &mut Model, step: &Step) -> Result {
     match step {
-        Step::AddFeature(name) => {
-            let inventory = read(&stage.workdir.path("cluster.toml"))?;
-            stage.workdir.write("cluster.toml", &format!("{inventory}\n{}\n", model.features[name]))?;
-            model.enabled.insert(name.clone());
-            apply(stage, model, &[])?;
-        }
-        Step::RemoveFeature(name) => {
-            stage.workdir.edit(&format!("\n{}\n", model.features[name]), "")?;
-            model.enabled.remove(name);
-            apply(stage, model, &["--allow-destroy"])?;
-        }
+        Step::AddFeature(name) | Step::RemoveFeature(name) => toggle_feature(stage, model, name)?,
         Step::Switchover(host) => drop(stage.expect(0, &["switchover", host, "--auto-approve"])?),
         Step::Release(tag) => {
             change_tag(stage, "web", model.tag, tag)?;
@@ -100,6 +90,17 @@ fn change_cluster(stage: &mut Stage, model: &mut Model, step: &Step) -> Result {
 fn apply(stage: &mut Stage, model: &mut Model, options: &[&str]) -> Result {
     model.is_repository_stopped = false;
     stage.expect(0, &[&APPLY[..], options].concat()).map(drop)
+}
+
+fn toggle_feature(stage: &mut Stage, model: &mut Model, name: &str) -> Result {
+    let text = format!("\n{}\n", model.features[name]);
+    if model.enabled.remove(name) {
+        stage.workdir.edit(&text, "")?;
+        return apply(stage, model, &["--allow-destroy"]);
+    }
+    stage.workdir.write("cluster.toml", &(read(&stage.workdir.path("cluster.toml"))? + &text))?;
+    model.enabled.insert(name.to_owned());
+    apply(stage, model, &[])
 }
 
 fn interrupt(stage: &mut Stage, model: &mut Model, count: usize) -> Result {
