@@ -140,9 +140,8 @@ impl<'a> Apply<'a> {
         summary.aborted = !has_drained;
         // A selected change can depend on an unreachable host that is not selected.
         summary.unreachable |= summary.deferred.iter().any(|(_, cause)| unreachable_causes.contains(cause));
-        for (index, because) in deferred {
-            summary.deferred.push((worker.planner.resources[index].id.to_string(), because));
-        }
+        let id_of = |index: usize| worker.planner.resources[index].id.to_string();
+        summary.deferred.extend(deferred.into_iter().map(|(index, because)| (id_of(index), because)));
         if has_drained {
             Box::pin(finish_run(worker, &mut summary, &mut stops)).await?;
         }

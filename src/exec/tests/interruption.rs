@@ -113,9 +113,9 @@ async fn a_host_lost_before_the_lock_is_deferred_and_the_other_is_done() {
 
 #[tokio::test]
 async fn a_selected_change_that_needs_a_lost_unselected_host_is_not_a_success() {
-    let steps = "[[step]]\nname = 'own'\nfile = { path = '/etc/own', content = 'a' }\n\
+    let playbook = "[[step]]\nname = 'own'\nfile = { path = '/etc/own', content = 'a' }\n\
         [[step]]\nname = 'shared'\nonce = 'any'\nneeds = ['own']\nfile = { path = '/etc/shared', content = 'b' }";
-    let mut lab = TestCluster::new(steps);
+    let mut lab = TestCluster::new(playbook);
     lab.configure_host("n2", |fake| fake.disconnect_at(FIRST_BATCH_CALL - 3));
     let (_sender, stops) = unbounded_channel();
     let mut apply = lab.apply().await;
