@@ -151,9 +151,11 @@ pub const LAST: &[Drill] = secret_leaks::DRILLS;
 
 const MONITORED: &[&[Drill]] = &[data_stores::MONITORED, monitoring::DRILLS, telemetry::DRILLS];
 
-/// The first installation comes first, because the next drills can use its cluster.
+/// The first installation comes first, because the next drills can use its cluster. No other `apply` may come
+/// between it and the check for idempotence.
 const OTHERS: &[&[Drill]] = &[
     database::DRILLS,
+    idempotent::DRILLS,
     address_conflicts::DRILLS,
     adopt::DRILLS,
     alter_system::DRILLS,
@@ -190,7 +192,6 @@ const OTHERS: &[&[Drill]] = &[
     growth::DRILLS,
     hand_back::DRILLS,
     host::DRILLS,
-    idempotent::DRILLS,
     import::DRILLS,
     init::DRILLS,
     init::FRESH,
