@@ -78,4 +78,4 @@ restore_from_copy() {
 
 (($#)) || set -- install retention source_lost restore_from_copy
 run_phases "$@"
-echo "passed: $*"
+echo "passed: ${HACLUSTER_LAB_PHASES:-$*}"

@@ -160,4 +160,4 @@ move_with_backups() {
 (($#)) || set -- install volume_is_mapped anonymous_volume planned_move host_wiped volume_lost interrupted_restore host_lost \
     both_nodes_wiped move_with_backups
 run_phases "$@"
-echo "passed: $*"
+echo "passed: ${HACLUSTER_LAB_PHASES:-$*}"

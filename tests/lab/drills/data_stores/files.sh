@@ -219,4 +219,4 @@ sftp_repository() {
 (($#)) || set -- install backups_added one_node_down one_node_wiped all_nodes_wiped running_redis_restored data_disk_lost interrupted_restore \
     moved_store changed_passphrase backup_host repository_emptied offsite_copy sftp_repository
 run_phases "$@"
-echo "passed: $*"
+echo "passed: ${HACLUSTER_LAB_PHASES:-$*}"
