@@ -115,7 +115,7 @@ impl ClusterClient {
             "{ETCDCTL_ENV}\nexport ETCDCTL_ENDPOINTS={endpoint} ETCDCTL_USER='root:{}'\netcdctl --command-timeout=4s {args}",
             self.etcd_root_password
         );
-        Ok(self.lab.try_sh(host, seconds(20), &script)?.stdout)
+        Ok(self.lab.query(host, &script)?.stdout)
     }
 
     /// Runs `etcdctl` on `host` with only the client certificate, and returns its exit status and
@@ -142,7 +142,10 @@ impl ClusterClient {
 
     /// Returns the sorted names of the etcd members that respond, and the name of the etcd leader.
     pub fn etcd_health(&self, host: &str) -> Result<(Vec<String>, String)> {
-        let voters = self.etcd_members(host)?;
+        self.health_of_members(host, &self.etcd_members(host)?)
+    }
+
+    fn health_of_members(&self, host: &str, voters: &[EtcdMember]) -> Result<(Vec<String>, String)> {
         let status: Value = parse_json(&self.etcdctl(host, "endpoint status --cluster -w json")?)?;
         let rows = || status.as_array().into_iter().flatten();
         let name = |id: Option<u64>| voters.iter().find(|v| Some(v.id) == id).map(|v| v.name.clone());
@@ -171,12 +174,12 @@ impl ClusterClient {
         let replicas =
             members.iter().filter(|m| !m.is_leader && m.state == state).filter(is_expected).count();
         ensure!(leaders.len() == 1 && replicas + 1 == hosts.len(), "Patroni: {}", format_members(&members));
+        self.patroni_get(VIP, "/primary")?;
         let voters = self.etcd_members(first)?;
         let expected = VOTERS.iter().filter(|v| hosts.iter().any(|h| v.starts_with(h))).count();
-        let (healthy, _) = self.etcd_health(first)?;
+        let (healthy, _) = self.health_of_members(first, &voters)?;
         let learners = voters.iter().filter(|v| v.is_learner).count();
         ensure!(healthy.len() >= expected && learners == 0, "etcd: {healthy:?} healthy, {learners} learners");
-        self.patroni_get(VIP, "/primary")?;
         let holders = self.vip_holders(hosts)?;
         ensure!(
             holders == [leaders[0].name.clone()],

@@ -140,6 +140,13 @@ impl Lab {
         Ok(call.run()?.ok()?.stdout)
     }
 
+    /// Like `try_sh`, for a query that is polled. It enters a container directly, because an SSH login costs more
+    /// CPU time than most queries.
+    pub fn query(&self, host: &str, text: &str) -> Result<Output> {
+        let method = if is_vagrant() { "sh" } else { "enter" };
+        self.command(seconds(20), &[method, host, "sh", "-s"]).stdin(text).run()
+    }
+
     /// Starts a shell script on a host in the background, with a two-minute timeout.
     pub fn start(&self, host: &str, text: &str) -> Result<RunningCommand> {
         self.command(seconds(120), &["sh", host, "sh", "-s"]).stdin(text).start()

@@ -35,7 +35,8 @@ impl RunPlan {
         if selected.is_empty() {
             return Ok(None);
         }
-        let has_phases = env::var_os("HACLUSTER_LAB_PHASES").is_some();
+        let has_phases =
+            ["HACLUSTER_LAB_PHASES", "HACLUSTER_YEAR_STEPS"].iter().any(|name| env::var_os(name).is_some());
         let is_recorded =
             ["HACLUSTER_LAB_RESULTS", "HACLUSTER_LAB_RECORD"].iter().any(|name| env::var_os(name).is_some());
         ensure!(!(has_phases && is_recorded), "the result of a part of a drill cannot be recorded");

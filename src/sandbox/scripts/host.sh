@@ -39,11 +39,14 @@ supervisor() {
     [[ $mark && $(process_mark "${mark%% *}") == "$mark" ]] && say "${mark%% *}"
 }
 
+# Prints the children of a single-threaded process. pgrep reads all of /proc, but not every kernel has the list.
+children_of() { cat "/proc/$1/task/$1/children" 2>/dev/null || pgrep -P "$1"; }
+
 # Prints the PID of the host's init as seen from this machine. It changes when the host reboots.
 leader() {
     local parent pid
-    parent=$(supervisor "$1") && parent=$(pgrep -P "$parent") || return 1
-    for pid in $(pgrep -P "$parent"); do
+    parent=$(supervisor "$1") && read -r parent _ <<<"$(children_of "$parent")" && [[ $parent ]] || return 1
+    for pid in $(children_of "$parent"); do
         grep -qsP '^NSpid:.*\t1$' "/proc/$pid/status" && say "$pid" && return
     done
     return 1

@@ -20,17 +20,20 @@ TIMEOUT = 10
 
 
 def request(context: ssl.SSLContext, address: str, name: str) -> tuple[float, str | None]:
-    """Returns the time at which the request ended, and its error."""
+    """Returns the time at which the request ended, and its error with the phase that failed."""
+    start, phase = time.monotonic(), "connection"
     try:
-        with (
-            socket.create_connection((address, 443), TIMEOUT) as plain,
-            context.wrap_socket(plain, server_hostname=name) as tls,
-        ):
-            tls.sendall(f"GET / HTTP/1.1\r\nHost: {name}\r\nConnection: close\r\n\r\n".encode())
-            status = tls.makefile("rb").read().partition(b"\r\n")[0].decode()
+        with socket.create_connection((address, 443), TIMEOUT) as plain:
+            phase = "handshake"
+            with context.wrap_socket(plain, server_hostname=name) as tls:
+                phase = "response"
+                tls.sendall(f"GET / HTTP/1.1\r\nHost: {name}\r\nConnection: close\r\n\r\n".encode())
+                status = tls.makefile("rb").read().partition(b"\r\n")[0].decode()
     except OSError as error:
         status = repr(error)
-    return time.monotonic(), None if status.startswith("HTTP/1.1 200") else status
+    end = time.monotonic()
+    failure = f"{status} in the {phase}, {end - start:.1f} s into the request, at {time.strftime('%T')}"
+    return end, None if status.startswith("HTTP/1.1 200") else failure
 
 
 def main(stop: str, ca_file: str, address: str, name: str) -> None:

@@ -10,7 +10,8 @@ use crate::operator_dir::plan_counts;
 use crate::sql::SqlClient;
 use crate::stage::Stage;
 
-pub fn check(stage: &mut Stage, model: &Model) -> Result {
+/// Returns the primary.
+pub fn check(stage: &mut Stage, model: &Model) -> Result<String> {
     let primary = wait_for_members(stage, model)?;
     let rows = count_rows(stage)?;
     ensure!(rows == model.rows, "the database has {rows} rows instead of {}", model.rows);
@@ -26,7 +27,10 @@ pub fn check(stage: &mut Stage, model: &Model) -> Result {
     }
     check_alerts(stage, model)?;
     check_status(stage, model)?;
-    check_plan_and_drift(stage, model)
+    check_plan_and_drift(stage, model)?;
+    // The NAS hands the primary's role back by itself.
+    let cluster = stage.cluster()?;
+    wait_for("a primary", seconds(60), seconds(1), || cluster.leader(&primary))
 }
 
 /// Waits until the members on all running hosts are healthy, and returns the primary.
@@ -51,14 +55,15 @@ pub fn count_rows(stage: &Stage) -> Result<u64> {
 fn on_redis_primary(stage: &Stage, model: &Model, script: &str) -> Result<String> {
     let nodes: Vec<&str> = model.running_hosts().into_iter().filter(|host| *host != "nas").collect();
     let primary = wait_for("one Redis primary", seconds(60), seconds(1), || {
-        let roles = stage.lab.on_all(&nodes, &redis_script("redis role | xargs"))?;
+        let role = |node: &&str| Ok(stage.lab.query(node, &redis_script("redis role | xargs"))?.stdout);
+        let roles = nodes.iter().map(role).collect::<Result<Vec<_>>>()?;
         let primaries: Vec<_> =
             nodes.iter().zip(&roles).filter(|(_, role)| role.starts_with("master")).collect();
         let replicas = roles.iter().filter(|role| role.contains(" connected ")).count();
         ensure!(primaries.len() == 1 && replicas + 1 == nodes.len(), "{roles:?}");
         Ok(*primaries[0].0)
     })?;
-    stage.lab.sh(primary, &redis_script(script))
+    stage.lab.enter(primary, &redis_script(script))
 }
 
 /// Increments the counter in Redis, waits until a replica has it, and returns its value.
@@ -84,7 +89,7 @@ fn check_archiving(stage: &Stage, primary: &str) -> Result {
     let switch = "cd /; runuser -u postgres -- psql -XAtc 'select pg_walfile_name(pg_switch_wal())'";
     let segment = stage.lab.sh(primary, switch)?;
     let list = format!("ls /srv/backups/postgres/archive/year/*/*/{}-*", segment.trim());
-    wait_for("the newest WAL in the archive", seconds(150), seconds(1), || stage.lab.sh("nas", &list))
+    wait_for("the newest WAL in the archive", seconds(150), seconds(1), || stage.lab.enter("nas", &list))
         .map(drop)
 }
 

@@ -2,8 +2,10 @@
 //!
 //! The cluster has a NAS, backups, pooling, Redis, an application behind the edge, and monitoring. `model` holds the
 //! state that the cluster should be in and draws the steps, `steps` performs them, and `invariants` compares the
-//! cluster with the model after each one. `notifications` reads the alerts that were delivered.
+//! cluster with the model after each one. `notifications` reads the alerts that were delivered, and `debugging`
+//! helps to investigate a failure.
 
+mod debugging;
 mod installation;
 mod invariants;
 mod model;
@@ -12,8 +14,9 @@ mod steps;
 
 use std::time::Instant;
 
+use self::debugging::Script;
 use self::model::{Kind, Model};
-use crate::command::Result;
+use crate::command::{Result, ensure};
 use crate::fixture::StartState;
 use crate::runner::Drill;
 use crate::seed::chosen_seed;
@@ -69,28 +72,40 @@ fn whole_year() -> Vec<Kind> {
     counts.into_iter().flat_map(|(kind, count)| vec![kind; count]).collect()
 }
 
-/// Performs `kinds` in an order, and with arguments, that `HACLUSTER_SEED` or else `default_seed` determines.
+/// Performs `kinds` in an order, and with arguments, that `HACLUSTER_SEED` or else `default_seed` determines. If
+/// `HACLUSTER_YEAR_STEPS` names a file, performs its steps instead.
 fn run(stage: &mut Stage, default_seed: u64, kinds: &[Kind]) -> Result<String> {
     let seed = chosen_seed().unwrap_or(default_seed);
     let mut model = Model::new(seed, kinds)?;
+    let mut script = Script::open()?;
     let _receiver = installation::install(stage)?;
-    invariants::check(stage, &model).map_err(|cause| format!("after the installation: {cause}"))?;
-    let mut history = Vec::new();
+    let (mut history, mut failures) = (Vec::new(), Vec::new());
+    let mut result = invariants::check(stage, &model);
     loop {
-        let primary = invariants::wait_for_members(stage, &model)?;
-        let Some(step) = model.draw(&primary) else { break };
-        history.push(format!("{}. {step:?}", history.len() + 1));
+        let primary = match result {
+            Ok(primary) => primary,
+            Err(cause) => {
+                let step = history.last().map_or("the installation", String::as_str);
+                let failure = format!("seed {seed}, after {step}: {cause}");
+                let repaired = debugging::wait_for_repair(stage, &mut model, &failure);
+                failures.push(failure);
+                let Some(primary) = repaired else { break };
+                primary
+            }
+        };
+        let next = match &mut script {
+            Some(script) => script.next_step(&model)?,
+            None => model.draw(&primary),
+        };
+        let Some(step) = next else { break };
+        let title = format!("{}. {step:?}", history.len() + 1);
         let start = Instant::now();
-        let result = steps::perform(stage, &mut model, &step, &primary);
+        let performed = steps::perform(stage, &mut model, &step, &primary);
         let took = start.elapsed().as_secs();
-        result.and_then(|()| invariants::check(stage, &model)).map_err(|cause| {
-            format!("seed {seed}, step {}, {step:?}: {cause}\nsteps:\n{}", history.len(), history.join("\n"))
-        })?;
-        println!(
-            "    {}. {step:?}: {took} s, checked in {} s",
-            history.len(),
-            start.elapsed().as_secs() - took
-        );
+        result = performed.and_then(|()| invariants::check(stage, &model));
+        println!("    {title}: {took} s, checked in {} s", start.elapsed().as_secs() - took);
+        history.push(title);
     }
+    ensure!(failures.is_empty(), "{}\nsteps:\n{}", failures.join("\n"), history.join("\n"));
     Ok(format!("{} steps of seed {seed}; {} notifications", history.len(), notifications::read(stage)?.len()))
 }

@@ -96,6 +96,22 @@ impl Model {
         })
     }
 
+    /// Returns every step with every argument, whether or not it is possible now.
+    pub fn all_steps(&self) -> Vec<Step> {
+        let on_host = [Step::Switchover, Step::Kill, Step::Boot, Step::Patch, Step::Replace];
+        let mut steps = vec![Step::Restore, Step::StopRepository, Step::RepairRepository];
+        steps.extend(on_host.into_iter().flat_map(|step| HOSTS.map(step)));
+        steps.extend(self.features.keys().map(|name| self.toggle(name.clone())));
+        steps.extend(TAGS.map(Step::Release));
+        steps.extend(SECRETS.map(Step::Rotate));
+        steps.extend((1..=HOSTS.len()).map(Step::Interrupt));
+        steps
+    }
+
+    fn toggle(&self, feature: String) -> Step {
+        if self.enabled.contains(&feature) { Step::RemoveFeature(feature) } else { Step::AddFeature(feature) }
+    }
+
     pub fn running_hosts(&self) -> Vec<&'static str> {
         HOSTS.into_iter().filter(|host| self.down != Some(host)).collect()
     }
@@ -148,7 +164,7 @@ impl Model {
         Some(match kind {
             Kind::ToggleFeature => {
                 let name = (*self.features.keys().collect::<Vec<_>>().choose(&mut self.random)?).clone();
-                if self.enabled.contains(&name) { Step::RemoveFeature(name) } else { Step::AddFeature(name) }
+                self.toggle(name)
             }
             Kind::Switchover => Step::Switchover(replica),
             Kind::Release => {
@@ -158,7 +174,7 @@ impl Model {
             Kind::Rotate => Step::Rotate(SECRETS.choose(&mut self.random)?),
             Kind::Kill => Step::Kill(victim),
             Kind::Boot => Step::Boot(self.down?),
-            Kind::Interrupt => Step::Interrupt(self.random.random_range(1..=4)),
+            Kind::Interrupt => Step::Interrupt(self.random.random_range(1..=HOSTS.len())),
             Kind::Patch => Step::Patch(victim),
             Kind::Replace => Step::Replace(self.down.unwrap_or(victim)),
             Kind::Restore => Step::Restore,
