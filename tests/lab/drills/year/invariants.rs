@@ -2,7 +2,7 @@
 
 use super::installation::SITE;
 use super::model::Model;
-use super::notifications;
+use super::notifications::{self, Notification};
 use crate::command::{Result, ensure, wait_for};
 use crate::drills::sentinel::redis_script;
 use crate::lab::seconds;
@@ -26,8 +26,10 @@ pub fn check(stage: &mut Stage, model: &Model) -> Result<String> {
         ensure!(listed.stdout.lines().any(|line| line.starts_with("redis ")), "{}", listed.describe());
     }
     check_alerts(stage, model)?;
+    check_failover_is_reported(stage, model)?;
     check_status(stage, model)?;
     check_plan_and_drift(stage, model)?;
+    check_no_false_resolution(stage, model)?;
     // The NAS hands the primary's role back by itself.
     let cluster = stage.cluster()?;
     wait_for("a primary", seconds(60), seconds(1), || cluster.leader(&primary))
@@ -106,6 +108,34 @@ fn check_alerts(stage: &Stage, model: &Model) -> Result {
     let false_alarms: Vec<_> = false_alarms.iter().map(|sent| (&sent.alert, &sent.summary)).collect();
     ensure!(false_alarms.is_empty(), "notifications without a fault: {false_alarms:?}");
     waited
+}
+
+fn notifications_of_last_step(stage: &Stage, model: &Model) -> Result<impl Iterator<Item = Notification>> {
+    Ok(notifications::read(stage)?.into_iter().skip(model.last_step.earlier_notifications))
+}
+
+fn check_failover_is_reported(stage: &Stage, model: &Model) -> Result {
+    let Some(former) = &model.last_step.failed_primary else { return Ok(()) };
+    let text = format!("failed over from {former}");
+    wait_for("a notification of the failover", seconds(180), seconds(1), || {
+        let is_sent = notifications_of_last_step(stage, model)?
+            .any(|sent| sent.is_firing && sent.summary.contains(&text));
+        ensure!(is_sent, "no message has {text:?}");
+        Ok(())
+    })
+}
+
+/// An alert that is resolved and fires again equals its fault in the end, but has misled the operator.
+fn check_no_false_resolution(stage: &Stage, model: &Model) -> Result {
+    let lasting = &model.last_step.earlier_faults & &model.faults();
+    for sent in notifications_of_last_step(stage, model)? {
+        ensure!(
+            sent.is_firing || !lasting.contains(&sent.alert),
+            "{:?} was resolved while its fault lasted",
+            sent.alert
+        );
+    }
+    Ok(())
 }
 
 /// Returns the exit status that `status`, `plan --detailed-exitcode` and `drift-check` must have.

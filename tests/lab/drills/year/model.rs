@@ -6,7 +6,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::notifications::Alert;
+use super::notifications::{Alert, FAILOVER, FAILOVER_LOOP};
 use crate::command::Result;
 use crate::lab::HOSTS;
 
@@ -57,6 +57,17 @@ pub enum Step {
     RepairRepository,
 }
 
+/// The facts about a step that its notifications are compared with.
+#[derive(Default)]
+pub struct StepEffects {
+    /// The number of notifications that were delivered before the step.
+    pub earlier_notifications: usize,
+    pub earlier_faults: BTreeSet<Alert>,
+    /// The primary that the step has taken down, if its failover must be reported.
+    pub failed_primary: Option<String>,
+    pub is_patch: bool,
+}
+
 pub struct Model {
     random: Xoshiro256PlusPlus,
     /// The kinds of the remaining steps.
@@ -70,6 +81,8 @@ pub struct Model {
     pub is_repository_stopped: bool,
     /// The alerts that the faults so far justify. Any other notification is a false alarm.
     pub justified: BTreeSet<Alert>,
+    failovers: usize,
+    pub last_step: StepEffects,
     /// The number of rows that the database had after the last step.
     pub rows: u64,
     /// The value of a counter in Redis, which each step increments.
@@ -91,6 +104,8 @@ impl Model {
             down: None,
             is_repository_stopped: false,
             justified: BTreeSet::new(),
+            last_step: StepEffects::default(),
+            failovers: 0,
             rows: 0,
             counter: 0,
         })
@@ -118,6 +133,14 @@ impl Model {
 
     pub fn has_repository(&self) -> bool {
         !self.is_repository_stopped && self.down != Some("nas")
+    }
+
+    pub fn add_failover(&mut self) {
+        self.failovers += 1;
+        self.justified.insert(Alert::new(FAILOVER, ""));
+        if self.failovers >= 3 {
+            self.justified.insert(Alert::new(FAILOVER_LOOP, ""));
+        }
     }
 
     /// Returns the alerts that must be firing.

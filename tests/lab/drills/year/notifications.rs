@@ -9,6 +9,8 @@ use crate::stage::Stage;
 
 /// The notice of a failover. It reports an event, and so has no fault that lasts.
 pub const FAILOVER: &str = "PostgresFailover";
+/// The alert for three failovers within an hour. It ends with that hour, and not with a step.
+pub const FAILOVER_LOOP: &str = "PostgresFailoverLoop";
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Alert {
@@ -49,6 +51,8 @@ pub fn read(stage: &Stage) -> Result<Vec<Notification>> {
 pub fn firing(notifications: &[Notification]) -> BTreeSet<Alert> {
     let newest: BTreeMap<&Alert, bool> =
         notifications.iter().map(|sent| (&sent.alert, sent.is_firing)).collect();
-    let firing = newest.into_iter().filter(|(alert, is_firing)| *is_firing && alert.name != FAILOVER);
+    let firing = newest
+        .into_iter()
+        .filter(|(alert, is_firing)| *is_firing && ![FAILOVER, FAILOVER_LOOP].contains(&alert.name.as_str()));
     firing.map(|(alert, _)| alert.clone()).collect()
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::installation::{SITE, add_packages};
 use super::invariants::{count_rows, increment_counter, wait_for_members, writer};
-use super::model::{Model, Step};
-use super::notifications::{Alert, FAILOVER};
+use super::model::{Model, Step, StepEffects};
+use super::notifications;
 use crate::command::{Result, ensure, signal, wait_for};
 use crate::drills::apps::releases::change_tag;
 use crate::drills::patch::fixture::publish_updates;
@@ -22,6 +22,17 @@ const APPLY: [&str; 3] = ["apply", "--auto-approve", "--no-diff"];
 
 pub fn perform(stage: &mut Stage, model: &mut Model, step: &Step, primary: &str) -> Result {
     model.counter = increment_counter(stage, model)?;
+    let has_failed_over = matches!(step, Step::Kill(host) | Step::Replace(host) if *host == primary);
+    if has_failed_over {
+        model.add_failover();
+    }
+    model.last_step = StepEffects {
+        earlier_notifications: notifications::read(stage)?.len(),
+        earlier_faults: model.faults(),
+        // Until a minute after `patch`, every promotion counts as planned.
+        failed_primary: (has_failed_over && !model.last_step.is_patch).then(|| primary.to_owned()),
+        is_patch: matches!(step, Step::Patch(_)),
+    };
     if matches!(step, Step::Restore) {
         return restore(stage, model);
     }
@@ -32,13 +43,9 @@ pub fn perform(stage: &mut Stage, model: &mut Model, step: &Step, primary: &str)
     inserter.wait_acks(unix_time(), 5, seconds(60))?;
     let log = inserter.finish()?;
     // Replication is asynchronous, so a primary that fails can take its last commits with it.
-    let has_failed_over = matches!(step, Step::Kill(host) | Step::Replace(host) if *host == primary);
     let (lost, oldest) = log.lost(started_at);
     let is_within_bound = lost == 0 || has_failed_over && oldest < LOSS_WINDOW_SECS && lost <= 20;
     ensure!(is_within_bound, "{lost} acknowledged rows are lost, one from {oldest:.1} s before the step");
-    if has_failed_over {
-        model.justified.insert(Alert::new(FAILOVER, ""));
-    }
     let (before, now) = (model.rows, count_rows(stage)?);
     ensure!(
         now >= before + (log.acked() - lost) as u64,
