@@ -57,6 +57,12 @@ fn check_stalled_ingress_stays_ready(stage: &Stage) -> Result {
     stage.lab.sh(node.trim(), include_str!("../../apps/stall_ingress.sh")).map(drop)
 }
 
+/// Saturates the CPUs of all nodes, for longer than a client waits.
+fn check_busy_nodes_keep_serving(stage: &mut Stage) -> Result {
+    let load = "for _ in $(seq 16); do timeout 30 sh -c 'while :; do :; done' & done; wait";
+    THREE_NODES.without_failures(stage, |stage| stage.lab.on_all(&NODES, load).map(drop)).map(drop)
+}
+
 fn check_rollback(stage: &mut Stage) -> Result {
     stage.workdir.edit("[app]\n", "[app]\nstart_timeout = 40\n")?;
     change_tag(stage, "api", "1.1", "crashing")?;
@@ -91,6 +97,7 @@ pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     apply(stage)?;
     check_spreading(stage)?;
     check_stalled_ingress_stays_ready(stage)?;
+    check_busy_nodes_keep_serving(stage)?;
     let recovery = faults::cut_all_power(stage, site)?;
     stage.expect_converged()?;
     Ok(format!("applied in {took} s; 0 of {requests} requests failed in releases; power cut: {recovery} s"))
