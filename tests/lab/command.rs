@@ -187,7 +187,12 @@ impl RunningCommand {
             match self.child.0.try_wait() {
                 Ok(Some(status)) => break status.code().unwrap_or(-1),
                 Ok(None) if Instant::now() > deadline => break -1,
-                Ok(None) => thread::sleep(Duration::from_millis(2)),
+                // Frequent wake-ups take CPU time from the hosts. The measured time is at most 1 % too long.
+                Ok(None) => {
+                    thread::sleep(
+                        (self.start.elapsed() / 100).clamp(Duration::from_millis(2), POLL_INTERVAL),
+                    );
+                }
                 Err(error) => return Err(format!("`{}`: {error}", self.command_line)),
             }
         };

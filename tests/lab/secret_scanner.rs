@@ -101,11 +101,15 @@ impl SecretScanner {
         for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
             for part in ["cmdline", "environ"] {
                 let Ok(bytes) = fs::read(process.path().join(part)) else { continue };
-                let bytes =
-                    if part == "environ" { without_intended_secrets(&process.path(), &bytes) } else { bytes };
-                let text = (patterns.count(), bytes);
-                let is_clean = text.1.is_empty() || previous.contains(&text);
-                let found = if is_clean {
+                // A kernel thread has no arguments, and no environment either.
+                if bytes.is_empty() {
+                    break;
+                }
+                let mut text = (patterns.count(), bytes);
+                if part == "environ" && !previous.contains(&text) {
+                    text.1 = without_intended_secrets(&process.path(), &text.1);
+                }
+                let found = if previous.contains(&text) {
                     BTreeSet::new()
                 } else {
                     patterns.find_in(&String::from_utf8_lossy(&text.1))
