@@ -68,8 +68,8 @@ fn render_row(promise: &Promise, record: Option<&DrillRecord>) -> String {
         None | Some((Verdict::Skipped, _)) => "Not run".to_owned(),
         Some((Verdict::Failed, _)) => "**Failed**".to_owned(),
         Some((Verdict::Passed, samples)) => {
-            let figures = measurements.iter().map(|name| format_measurement(name, &samples[name]));
-            ["Passed".to_owned()].into_iter().chain(figures).collect::<Vec<_>>().join("; ")
+            let values = measurements.iter().map(|name| format_measurement(name, &samples[name]));
+            ["Passed".to_owned()].into_iter().chain(values).collect::<Vec<_>>().join("; ")
         }
     };
     format!("| {scenario} | {guarantee} | `{drill}` | {result} |\n")

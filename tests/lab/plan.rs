@@ -1,6 +1,7 @@
 //! Selects the drills of a run, and decides their order and the number of labs.
 
 use std::env;
+use std::time::{Duration, Instant};
 
 use crate::artifacts;
 use crate::command::{Result, ensure};
@@ -23,6 +24,8 @@ pub struct RunPlan {
     pub settled: Vec<DrillResult>,
     pub lab_count: usize,
     pub is_whole_tier: bool,
+    /// The time after which only the last drills start.
+    deadline: Option<Instant>,
 }
 
 impl RunPlan {
@@ -65,7 +68,13 @@ impl RunPlan {
         if lab_count > 1 {
             sort_longest_first(&mut shared)?;
         }
-        Ok(Some(Self { alone, shared, last, settled, lab_count, is_whole_tier }))
+        let minutes = count_from("HACLUSTER_LAB_MINUTES", 0)? as u64;
+        let deadline = (minutes > 0).then(|| Instant::now() + Duration::from_mins(minutes));
+        Ok(Some(Self { alone, shared, last, settled, lab_count, is_whole_tier, deadline }))
+    }
+
+    pub fn has_time_left(&self) -> bool {
+        self.deadline.is_none_or(|deadline| Instant::now() < deadline)
     }
 }
 

@@ -15,11 +15,12 @@ use crate::tier::Tier;
 
 const RESULTS_VARIABLE: &str = "HACLUSTER_LAB_RESULTS";
 
-/// The commit, and a digest of the uncommitted changes if there are any. A result counts only for the same
-/// source. The records are left out, because the run itself can write them.
+/// The last commit that changed the source, and a digest of the uncommitted changes if there are any. A result counts
+/// only for the same source. The records and their pages are left out, so that a part of a run can be committed.
 static SOURCE: LazyLock<Result<String>> = LazyLock::new(|| {
-    let script = r#"cd "$0" && git rev-parse --short HEAD && set -- HEAD -- ':!tests/lab/results' &&
-        { git diff --quiet "$@" || git diff "$@" | sha256sum | cut -c1-8; }"#;
+    let script = r#"cd "$0" &&
+        set -- HEAD -- ':!tests/lab/results' ':!docs/reference/support.md' ':!docs/reference/guarantees.md' &&
+        git log -1 --format=%h "$@" && { git diff --quiet "$@" || git diff "$@" | sha256sum | cut -c1-8; }"#;
     let command = TimedCommand::new(seconds(60), ["sh", "-c", script, &repository_root().to_string_lossy()]);
     Ok(command.run()?.ok()?.stdout.trim().replace('\n', "+"))
 });
@@ -54,6 +55,27 @@ pub fn shard(drills: Vec<Drill>) -> Result<Vec<Drill>> {
 
 /// Returns the last result of a drill for this source, tier and slow-down factor, if it passed.
 pub fn earlier_pass(drill: &Drill) -> Option<DrillResult> {
+    let result = logged_result(drill).or_else(|| recorded_result(drill))?;
+    (result.record.verdict == Verdict::Passed).then_some(result)
+}
+
+fn is_recording() -> bool {
+    env::var("HACLUSTER_LAB_RECORD").is_ok_and(|value| value == "1")
+}
+
+/// Returns the record that this run continues, because it has the same source and slow-down factor.
+fn continued_record() -> Option<RunRecord> {
+    let run = RunRecord::read(&tier_name()).ok()?;
+    let has_same_limits = run.drills.values().all(|record| record.slowdown == slowdown_factor());
+    (is_recording() && SOURCE.as_ref() == Ok(&run.source) && has_same_limits).then_some(run)
+}
+
+fn recorded_result(drill: &Drill) -> Option<DrillResult> {
+    let record = continued_record()?.drills.remove(drill.name)?;
+    Some(DrillResult { drill: *drill, summary: "recorded before the run was resumed".to_owned(), record })
+}
+
+fn logged_result(drill: &Drill) -> Option<DrillResult> {
     let path = env::var_os(RESULTS_VARIABLE)?;
     let (source, text) = (SOURCE.as_ref().ok()?, fs::read_to_string(path).ok()?);
     let lines = text.lines().filter_map(|line| serde_json::from_str::<Line>(line).ok());
@@ -61,7 +83,7 @@ pub fn earlier_pass(drill: &Drill) -> Option<DrillResult> {
     let last =
         comparable.rfind(|line| line.drill == drill.name && line.record.slowdown == slowdown_factor())?;
     let summary = format!("before the run was resumed: {}", last.summary);
-    last.passed.then_some(DrillResult { drill: *drill, summary, record: last.record })
+    Some(DrillResult { drill: *drill, summary, record: last.record })
 }
 
 /// Appends a result to the file in `HACLUSTER_LAB_RESULTS`, if that is set.
@@ -81,16 +103,17 @@ pub fn append(result: &DrillResult) -> Result {
         .map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Replaces the record of the tier if `HACLUSTER_LAB_RECORD=1` is set. Only the soak tier keeps measurements,
+/// Writes the record of the tier if `HACLUSTER_LAB_RECORD=1` is set. Only the soak tier keeps measurements,
 /// because the drills of the full tier share the machine.
 pub fn publish(results: &[DrillResult]) -> Result {
-    if !env::var("HACLUSTER_LAB_RECORD").is_ok_and(|value| value == "1") {
+    if !is_recording() {
         return Ok(());
     }
     ensure!(Tier::of_run() != Tier::Quick, "HACLUSTER_LAB_RECORD needs HACLUSTER_LAB=full or soak");
     let date = jiff::Timestamp::now().strftime("%F").to_string();
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
-    let mut run = RunRecord { source: SOURCE.clone()?, date, cores, ..RunRecord::default() };
+    let mut run =
+        RunRecord { source: SOURCE.clone()?, date, cores, ..continued_record().unwrap_or_default() };
     for result in results.iter().filter(|result| result.record.verdict != Verdict::Skipped) {
         let mut record = result.record.clone();
         if Tier::of_run() != Tier::Soak {

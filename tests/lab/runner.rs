@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::command::{Result, slowdown_factor};
+use crate::command::{Result, ensure, slowdown_factor};
 use crate::fixture::StartState;
 use crate::lab::is_vagrant;
 use crate::matrix;
@@ -18,6 +18,8 @@ use crate::run_record::{DrillRecord, Verdict};
 use crate::stage::Stage;
 use crate::table::{self, verdict_label};
 use crate::tier::Tier;
+
+const OUT_OF_TIME: &str = "not started within HACLUSTER_LAB_MINUTES";
 
 /// An end-to-end test scenario that runs on real hosts.
 #[derive(Debug, Clone, Copy)]
@@ -86,15 +88,18 @@ pub fn run_suite(mut plan: RunPlan) -> Result<bool> {
     let (passed, failed, skipped) = (count(Verdict::Passed), count(Verdict::Failed), count(Verdict::Skipped));
     println!("\nlab suite: {:.0} s", start.elapsed().as_secs_f64());
     println!("{passed} passed, {failed} failed, {skipped} skipped");
+    let remaining = results.iter().filter(|result| result.summary == OUT_OF_TIME).count();
+    ensure!(remaining == 0, "the run is incomplete: {remaining} drills were {OUT_OF_TIME}");
     Ok(failed == 0)
 }
 
 fn run_in_labs(plan: &RunPlan) -> Result<Vec<DrillResult>> {
     let mut stages = (0..plan.lab_count).map(Stage::new).collect::<Result<Vec<_>>>()?;
-    let mut results: Vec<_> = plan.alone.iter().map(|drill| run_drill(&mut stages[0], *drill)).collect();
+    let mut results: Vec<_> =
+        plan.alone.iter().map(|drill| run_if_time_is_left(&mut stages[0], *drill, plan)).collect();
     let queue = &Queue::new(plan.shared.clone());
     thread::scope(|scope| {
-        let start = |stage| scope.spawn(move || run_lab(stage, queue, &plan.last));
+        let start = |stage| scope.spawn(move || run_lab(stage, queue, plan));
         let jobs: Vec<_> = stages.into_iter().map(start).collect();
         // A panic inside a drill has already become its result. Any other panic is propagated,
         // because results would be missing.
@@ -104,13 +109,13 @@ fn run_in_labs(plan: &RunPlan) -> Result<Vec<DrillResult>> {
     Ok(results)
 }
 
-/// Runs drills from the queue and then those of `last`, and shuts the lab down unless it is to be kept.
-fn run_lab(mut stage: Stage, queue: &Queue, last: &[Drill]) -> Vec<DrillResult> {
+/// Runs drills from the queue and then the last ones, and shuts the lab down unless it is to be kept.
+fn run_lab(mut stage: Stage, queue: &Queue, plan: &RunPlan) -> Vec<DrillResult> {
     let mut results = Vec::new();
     while let Some(drill) = queue.take(stage.state()) {
-        results.push(run_drill(&mut stage, drill));
+        results.push(run_if_time_is_left(&mut stage, drill, plan));
     }
-    results.extend(last.iter().map(|drill| run_drill(&mut stage, *drill)));
+    results.extend(plan.last.iter().map(|drill| run_drill(&mut stage, *drill)));
     if should_keep_lab() {
         println!("the lab stays up (HACLUSTER_LAB_KEEP=1); end it with tests/lab/lab down");
         println!("its cluster.toml and secrets.toml: {}", stage.workdir.path("").display());
@@ -118,6 +123,10 @@ fn run_lab(mut stage: Stage, queue: &Queue, last: &[Drill]) -> Vec<DrillResult> 
         eprintln!("the lab did not go down: {error}");
     }
     results
+}
+
+fn run_if_time_is_left(stage: &mut Stage, drill: Drill, plan: &RunPlan) -> DrillResult {
+    if plan.has_time_left() { run_drill(stage, drill) } else { DrillResult::skipped(drill, OUT_OF_TIME) }
 }
 
 fn run_drill(stage: &mut Stage, drill: Drill) -> DrillResult {

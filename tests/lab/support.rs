@@ -29,7 +29,7 @@ The column *Result* names the drills that failed in that run, and those that it 
 | Level | Meaning |
 |---|---|
 | Real program in CI | The real program runs in every `tests/all`. |
-| Real program in the full tier | The real program runs in `HACLUSTER_LAB=full tests/all`, before each release. |
+| Real program in the full tier | The real program runs in `HACLUSTER_LAB=full tests/all`. |
 | Stand-in | hacluster runs against an imitation of the program or service. |
 | Rendered only | The generated files are checked, but no program runs them. |
 
