@@ -107,7 +107,7 @@ impl SecretScanner {
                 }
                 let mut text = (patterns.count(), bytes);
                 if part == "environ" && !previous.contains(&text) {
-                    text.1 = without_intended_secrets(&process.path(), &text.1);
+                    text.1 = environment_without_intended_secrets(&process.path());
                 }
                 let found = if previous.contains(&text) {
                     BTreeSet::new()
@@ -233,9 +233,11 @@ fn is_in_container(process: &Path) -> bool {
     ["/docker/", "/docker-", "/kubepods"].iter().any(is_below)
 }
 
-/// Removes from a process's environment the variables that are documented to hold a secret.
-fn without_intended_secrets(process: &Path, environment: &[u8]) -> Vec<u8> {
+/// Returns a process's environment without the variables that are documented to hold a secret.
+fn environment_without_intended_secrets(process: &Path) -> Vec<u8> {
     let intended: &[&str] = if is_in_container(process) { &CONTAINER_SECRETS } else { &HOST_SECRETS };
+    // Read the environment after the cgroups, because a process that exits no longer appears to be in its container.
+    let environment = fs::read(process.join("environ")).unwrap_or_default();
     let is_intended = |variable: &[u8]| {
         intended
             .iter()
