@@ -127,7 +127,7 @@ fn an_acknowledged_warning_hides_no_other() {
 #[test]
 fn each_built_in_warning_has_its_own_code() {
     let mut codes: Vec<String> = Vec::new();
-    for (name, source) in hacluster::builtin::playbooks() {
+    for (name, source) in hacluster::base::builtin::playbooks() {
         let playbook: toml::Table = source.text.parse().unwrap();
         let rules = playbook.get("validation").and_then(toml::Value::as_array).into_iter().flatten();
         for rule in rules.filter(|rule| rule.get("warning").is_some()) {

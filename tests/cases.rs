@@ -44,7 +44,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use hacluster::resource::Kind;
+use hacluster::playbook::resource::Kind;
 use similar::TextDiff;
 
 /// The current time in every case, as a Unix timestamp (2026-09-21).
@@ -136,7 +136,7 @@ fn toml_string(text: &str) -> String {
 
 #[test]
 fn resource_cases_match_expected_changes() {
-    let kinds: Vec<(&str, usize)> = Kind::WORDS.iter().map(|name| (*name, 5)).collect();
+    let kinds: Vec<(&str, usize)> = Kind::words().iter().map(|name| (*name, 5)).collect();
     run_suite("resources", &kinds, resources::render_result);
 }
 

@@ -4,7 +4,7 @@
 
 use clap::builder::StyledStr;
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
-use hacluster::cli::Cli;
+use hacluster::cmd::cli::Cli;
 
 use crate::reference::assert_page_is_current;
 

@@ -2,7 +2,7 @@
 //! message. No test here contacts a host.
 
 use clap::CommandFactory as _;
-use hacluster::cli::Cli;
+use hacluster::cmd::cli::Cli;
 
 use std::fs;
 
@@ -152,7 +152,7 @@ fn the_list_of_error_codes_is_complete() {
     }
     let mut text = String::new();
     append_sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut text);
-    text.extend(hacluster::builtin::playbooks().values().map(|playbook| playbook.text.as_str()));
+    text.extend(hacluster::base::builtin::playbooks().values().map(|playbook| playbook.text.as_str()));
     let codes = text.match_indices("\"HAC-").filter_map(|(at, _)| text.get(at + 1..at + 9));
     let mut used: Vec<&str> = codes.filter(|code| code[5..].parse::<u16>().is_ok()).collect();
     used.sort_unstable();

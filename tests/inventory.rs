@@ -19,8 +19,8 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use hacluster::base::problem::{Problem, Problems};
 use hacluster::inventory::{self, Catalog, Inventory};
-use hacluster::problem::{Problem, Problems};
 use proptest::prelude::*;
 
 pub(crate) fn cases() -> Vec<PathBuf> {

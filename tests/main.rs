@@ -37,3 +37,9 @@ mod tier;
 mod error_messages;
 mod vagrant;
 mod validate;
+
+// The test harness has no `main` of ours.
+#[ctor::ctor]
+fn register_components() {
+    hacluster::component::register();
+}

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::process::Command;
 
-use hacluster::secret::Secret;
 use hacluster::secrets::Secrets;
+use hacluster::secrets::secret::Secret;
 use serde_json::Value;
 
 use crate::cli::{TestProject, VALID_INVENTORY};
@@ -166,7 +166,10 @@ fn a_shell_reads_every_dotenv_value_unchanged() {
     write(&project, ".env", &output(&project, &["--dotenv", "--show-secrets"]));
     let all = records(&project, &["--show-secrets"]);
     assert_eq!(all["postgres.app.password"]["value"], PASSWORD);
-    assert!(hacluster::pki::parse_certificate(all["ca_certificate"]["value"].as_str().unwrap()).is_some());
+    assert!(
+        hacluster::secrets::pki::parse_certificate(all["ca_certificate"]["value"].as_str().unwrap())
+            .is_some()
+    );
     for (name, record) in all {
         let variable = name.to_uppercase().replace(['.', '$'], "_");
         let script = format!(". ./.env && printf %s \"${variable}\"");

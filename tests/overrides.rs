@@ -3,9 +3,10 @@
 
 use std::fs;
 
-use hacluster::expand::{Resource, expand};
-use hacluster::render::Renderer;
-use hacluster::{builtin, inventory, playbook};
+use hacluster::base::builtin;
+use hacluster::playbook::expand::{Resource, expand};
+use hacluster::playbook::render::Renderer;
+use hacluster::{inventory, playbook};
 
 use crate::cli::{TestProject, VALID_INVENTORY};
 

@@ -48,13 +48,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use hacluster::expand::{Resource, expand};
+use hacluster::component::k3s::manifest::Manifest;
 use hacluster::facts::{Facts, HostIdentity, Interface};
-use hacluster::graph::{Edge, Graph, GraphNode};
 use hacluster::inventory::{self, Inventory};
+use hacluster::plan::graph::{Edge, Graph, GraphNode};
+use hacluster::playbook::expand::{Resource, expand};
+use hacluster::playbook::render::Renderer;
+use hacluster::playbook::resource::Kind;
 use hacluster::playbook::{self, Playbook, StepKind};
-use hacluster::render::Renderer;
-use hacluster::resource::Kind;
 use hacluster::secrets::Secrets;
 
 const NOW: u64 = 1_790_000_000;
@@ -237,7 +238,7 @@ fn included_templates(text: &str) -> impl Iterator<Item = &str> {
 fn every_template_is_used() {
     // Users' copies of a released playbook still refer to the retired templates listed here.
     let retired = ["backup/restore.sh.j2", "backup/restore-timescaledb.sh.j2", "patroni/nodelay.py.j2"];
-    let (cluster, playbooks) = (Cluster::lab(), hacluster::builtin::playbooks());
+    let (cluster, playbooks) = (Cluster::lab(), hacluster::base::builtin::playbooks());
     let steps = cluster.playbooks.iter().flat_map(Playbook::steps);
     let used: BTreeSet<&str> = steps
         .flat_map(|step| match &step.kind {
@@ -300,10 +301,11 @@ fn each_application_has_its_own_manifest() {
         inventory::parse("apps.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}")),
     );
     for (name, own, other) in [("shop", "shop:1.4", "admin:2.0"), ("admin", "admin:2.0", "shop:1.4")] {
-        let Kind::Manifest(manifest) = cluster.resolved_kind(&format!("cluster/manifest:{name}"), |_| ())
-        else {
-            panic!("{name}")
-        };
+        let manifest = cluster
+            .resolved_kind(&format!("cluster/manifest:{name}"), |_| ())
+            .downcast::<Manifest>()
+            .unwrap()
+            .clone();
         let text = cluster.secrets.mask().redact(manifest.text.as_ref().unwrap().expose());
         assert!(text.contains(own) && !text.contains(other), "{text}");
         assert_eq!(text.contains("DATABASE_URL"), name == "shop");

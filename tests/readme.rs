@@ -4,9 +4,9 @@ use std::path::Path;
 
 use clap::Parser as _;
 use clap::error::ErrorKind;
-use hacluster::cli::Cli;
+use hacluster::base::span::Source;
+use hacluster::cmd::cli::Cli;
 use hacluster::inventory::{AllowedClients, Inventory, PortRule};
-use hacluster::span::Source;
 use hacluster::{inventory, playbook};
 
 /// Returns the path and text of each page in `dir` and its subdirectories.
@@ -74,7 +74,7 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
 /// steps get a playbook header.
 fn assert_toml_block_parses(name: &str, block: &str, first: &str) {
     if block.starts_with("[patch]") {
-        let mut files = hacluster::builtin::playbooks();
+        let mut files = hacluster::base::builtin::playbooks();
         files.insert("patch.toml".to_owned(), Source::new(name, block));
         assert_eq!(playbook::read(&files).err().map(|error| error.to_string()), None, "{name}: {block}");
         return;

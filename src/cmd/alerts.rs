@@ -2,23 +2,72 @@
 
 use std::collections::BTreeMap;
 
+use clap::{ArgGroup, Args, Subcommand};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::block_on;
-use crate::cli::{AlertsArgs, AlertsCommand, Globals, SilenceArgs};
+use crate::base::duration;
+use crate::cmd::runtime::block_on;
 use crate::component::alertmanager::facts::{AlertList, FiringAlert, ROLE, Silence, list_query};
 use crate::component::alertmanager::operations::MonitoringNodes;
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
 use crate::facts::Needs;
 use crate::inventory::nearest;
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
+
+/// The longest silence: a year.
+const MAX_SILENCE_MINUTES: u32 = 366 * 24 * 60;
+
+/// List, test and silence the alerts of the cluster.
+///
+/// Requires `[monitoring]`. Without a subcommand, lists the firing alerts and the silences, and exits with 2 if
+/// an alert is firing that is not silenced.
+#[derive(Debug, Args)]
+pub(crate) struct AlertsArgs {
+    #[command(subcommand)]
+    pub(crate) command: Option<AlertsCommand>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AlertsCommand {
+    /// Send a test notification from each monitoring node.
+    ///
+    /// Reports whether each receiver accepted the notification, and exits with 2 if one did not.
+    Test,
+    Silence(SilenceArgs),
+    /// End a silence.
+    Unsilence {
+        /// The ID of the silence, as `hacluster alerts` prints it.
+        #[arg(value_name = "ID")]
+        id: String,
+    },
+}
+
+/// Stop the notifications of an alert or a node for a time.
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("scope").required(true).multiple(true).args(["alert", "node"])))]
+pub(crate) struct SilenceArgs {
+    /// The name of the alert, such as `DiskAlmostFull`.
+    #[arg(value_name = "ALERT")]
+    pub(crate) alert: Option<String>,
+    /// Silence only the alerts of this node.
+    #[arg(long, value_name = "NODE")]
+    pub(crate) node: Option<String>,
+    /// How long the silence lasts, such as 30m or 2d.
+    #[arg(long = "for", value_name = "DURATION", default_value = "2h")]
+    #[arg(value_parser = |text: &str| duration::MINUTES.parse_flag(text, 1..=MAX_SILENCE_MINUTES))]
+    pub(crate) minutes: u32,
+    /// The reason, for your colleagues.
+    #[arg(long, value_name = "TEXT", default_value = "hacluster alerts silence")]
+    pub(crate) comment: String,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &AlertsArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;

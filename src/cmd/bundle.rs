@@ -6,20 +6,34 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use clap::Args;
 use data_encoding::HEXLOWER;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use crate::cli::{BundleArgs, Globals};
-use crate::component::k3s::config::pinned_images::{digest_reference, is_digest_reference};
-use crate::component::k3s::images::{ARCHITECTURES, image_archive_name};
-use crate::error::{Exit, Failure, Reason};
-use crate::expand::Resource;
+use crate::component::k3s::images::{ARCHITECTURES, Images, image_archive_name};
+use crate::inventory::product::k3s::pinned_images::{digest_reference, is_digest_reference};
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::{Kind, PinnedFile};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::resource::{Kind, PinnedFile};
 use crate::workspace::Workspace;
 use crate::workspace::bundle_dir::BUNDLE_DIR;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
+
+/// Download files and container images for air-gapped nodes.
+///
+/// Downloads the pinned versions. Does not connect to any node.
+#[derive(Debug, Args)]
+pub(crate) struct BundleArgs {
+    /// The output directory; `apply` reads `bundle` next to the inventory.
+    #[arg(value_name = "DIR")]
+    pub(crate) dir: Option<PathBuf>,
+    /// Download only for this architecture, as printed by `uname -m`.
+    #[arg(long, value_name = "ARCH", value_parser = ["x86_64", "aarch64"])]
+    pub(crate) arch: Option<String>,
+}
 
 /// A download or container image that belongs in the offline bundle.
 #[derive(PartialEq, Eq)]
@@ -106,7 +120,7 @@ fn required_artifacts(resources: &[Resource]) -> Vec<BundleArtifact> {
             Kind::Download(download) => {
                 download.files_for_version().cloned().map(BundleArtifact::Pinned).collect()
             }
-            Kind::Images(images) => {
+            other if let Some(images) = other.downcast::<Images>() => {
                 let per_architecture = |image: &String| {
                     ARCHITECTURES.map(|(arch, _)| BundleArtifact::Image(image.clone(), arch))
                 };

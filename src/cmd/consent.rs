@@ -2,7 +2,7 @@
 //!
 //! Only the exact answer confirms. Without a terminal, a required confirmation fails.
 
-use crate::error::{Failure, Reason};
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 
 /// Asks `question` and fails unless the user types `yes`.

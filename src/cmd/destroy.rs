@@ -1,17 +1,35 @@
 //! The `destroy` command, which removes everything that hacluster installed by applying an empty
 //! configuration.
 
+use clap::Args;
+
 use super::apply::{self, Consent};
-use super::{block_on, consent};
-use crate::cli::{ApplyArgs, DestroyArgs, Globals};
-use crate::connection::checkout::{self, UnlistedPolicy};
-use crate::connection::connect;
-use crate::error::{Exit, Failure};
-use crate::pipeline::snapshot::{SnapshotOptions, managed_host_names};
+use super::consent;
+use crate::cmd::apply::args::ApplyArgs;
+use crate::cmd::pipeline::snapshot::{SnapshotOptions, managed_host_names};
+use crate::cmd::runtime::block_on;
 use crate::plan::{PlanPermissions, Selection};
+use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::checkout::{self, UnlistedPolicy};
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
+
+/// Uninstall the cluster from all nodes, keeping data and backups.
+///
+/// Stops the services and removes the configuration and packages that hacluster installed. Anything that
+/// existed before hacluster is kept. A later `apply` sets the cluster up again with its data.
+#[derive(Debug, Args)]
+pub(crate) struct DestroyArgs {
+    /// Also delete the data. This cannot be undone.
+    #[arg(long)]
+    pub(crate) data: bool,
+    /// Confirm with the cluster's name instead of a prompt.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) confirm: Option<String>,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit, Failure> {
     let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;

@@ -2,22 +2,49 @@
 
 use std::time::Duration;
 
+use clap::Args;
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::block_on;
-use crate::cli::{ExecArgs, Globals};
-use crate::component::app::config::DockerApp;
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
+use crate::base::duration::SECONDS;
+use crate::base::shell::words;
+use crate::cmd::runtime::block_on;
 use crate::inventory::Host;
+use crate::inventory::product::app::DockerApp;
 use crate::plan::{Selection, Selector};
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::shell::words;
 use crate::transport::Output;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
+
+/// Run a command as root on all nodes in parallel.
+///
+/// A single argument is run by a shell, as in `exec "df -h / | tail -n1"`. Several arguments are run as
+/// a program and its arguments. Exits with 1 if the command fails on any node.
+#[derive(Debug, Args)]
+pub(crate) struct ExecArgs {
+    /// Run only on these nodes: a name, a pattern, or @ROLE.
+    #[arg(long, value_name = "NODE", value_delimiter = ',')]
+    pub(crate) on: Vec<String>,
+    /// Run the command in this application's container.
+    ///
+    /// Without --on, the command runs once, on the first reachable node of the application.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) app: Option<String>,
+    /// Time out after this long on each node, such as 30s or 5m.
+    ///
+    /// A number without a unit means seconds.
+    #[arg(long, value_name = "DURATION", default_value = "10m")]
+    #[arg(value_parser = |text: &str| SECONDS.parse_flag(text, 0..=u32::MAX))]
+    pub(crate) timeout: u32,
+    /// The command to run.
+    #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+    pub(crate) command: Vec<String>,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;

@@ -3,21 +3,37 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use clap::Args;
 use serde_json::json;
 
-use crate::alias::{Aliases, replay};
-use crate::cli::Globals;
-use crate::error::{Exit, Failure, Reason};
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::problem::{Problem, Problems};
+use crate::base::replace::replace_file;
+use crate::base::span::Source;
+use crate::inventory::alias::{Aliases, replay};
 use crate::inventory::{Catalog, Inventory, examine, format_inventory};
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::problem::{Problem, Problems};
-use crate::render::Renderer;
-use crate::replace::replace_file;
+use crate::playbook::render::Renderer;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::span::Source;
-use crate::workspace::deprecations;
 use crate::workspace::deprecations::{playbook_upgrade, variable_uses, variable_warnings};
-use crate::workspace::user_files;
+use crate::workspace::options::Globals;
+use crate::workspace::{deprecations, user_files};
+
+/// Format the inventory.
+///
+/// Normalizes spacing, quotes and alignment, and preserves comments, order and values. Does not
+/// connect to any node.
+#[derive(Debug, Args)]
+pub(crate) struct FmtArgs {
+    /// Write nothing, and exit with 2 if a file would change.
+    #[arg(long)]
+    pub(crate) check: bool,
+    /// Also replace deprecated names.
+    ///
+    /// This applies to the inventory and to your playbooks and templates.
+    #[arg(long)]
+    pub(crate) upgrade: bool,
+}
 
 /// The prefix of the error codes for invalid TOML. Other errors do not prevent formatting.
 const SYNTAX_ERROR_PREFIX: &str = "HAC-E00";
@@ -110,7 +126,8 @@ fn upgraded_overrides(
     let playbooks = playbooks.values().filter(|source| !source.is_built_in);
     let playbooks = playbooks.map(|source| (source.name.clone(), playbook_upgrade(source)));
     let templates = renderer.sources().filter(|(_, source)| !source.is_built_in);
-    let templates = templates.map(|(_, source)| (source.name.clone(), crate::alias::Upgrade::default()));
+    let templates =
+        templates.map(|(_, source)| (source.name.clone(), crate::inventory::alias::Upgrade::default()));
     let mut changed = Vec::new();
     for (name, upgrade) in playbooks.chain(templates) {
         Problems::check(upgrade.errors)?;

@@ -1,16 +1,22 @@
 //! The `history` command, which lists earlier runs from this machine. It does not connect to any
 //! host.
 
-use crate::cli::Globals;
-use crate::error::{Exit, Failure};
+use clap::Args;
+
 use crate::exec::{Operation, OperationOutcome, PastRun, Provenance, operations};
-use crate::ledger::flatten;
+use crate::plan::ledger::flatten;
+use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::flatten::changed_values;
+use crate::workspace::options::Globals;
 use crate::workspace::state_dir::{inventory_state_dir, recorded_runs};
 use crate::workspace::tolerant_load;
+
+/// List this machine's past runs with their changes and failures.
+#[derive(Debug, Args)]
+pub(crate) struct HistoryArgs {}
 
 /// The number of failed steps or changed settings that are listed by name. The rest are only counted.
 const MAX_LISTED: usize = 2;

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use crate::error::{Failure, Reason};
-use crate::pipeline::saved;
-use crate::plain_file;
+use crate::base::plain_file;
+use crate::cmd::pipeline::saved;
+use crate::report::error::{Failure, Reason};
 use crate::report::markup::PAGE_PREFIX;
 
 /// Returns the current time, formatted for display in a report.

@@ -3,23 +3,55 @@
 
 use std::collections::BTreeMap;
 
-use super::{apply, block_on, consent};
-use crate::cli::{ApplyArgs, Globals, K3sRestoreArgs, K3sSnapshotCommand, SelectArgs};
+use clap::{Args, Subcommand};
+
+use super::{apply, consent};
+use crate::cmd::apply::args::ApplyArgs;
+use crate::cmd::pipeline::snapshot::reachability_exit;
+use crate::cmd::runtime::block_on;
 use crate::component::k3s::operations::restore::SnapshotRestore;
 use crate::component::k3s::operations::snapshots::{
     LIST_QUERY, SnapshotFile, find_snapshot, parse_snapshots,
 };
-use crate::connection::{checkout, connect};
-use crate::error::{Exit, Failure, Reason};
 use crate::facts::Needs;
-use crate::pipeline::snapshot::reachability_exit;
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::{checkout, connect};
 use crate::workspace::history_entry::HistoryEntry;
+use crate::workspace::options::{Globals, SelectArgs};
 use crate::workspace::secrets_access::SecretsAccess;
+
+/// List and restore the etcd snapshots of Kubernetes.
+#[derive(Debug, Subcommand)]
+pub(crate) enum K3sSnapshotCommand {
+    /// List the snapshots on the K3s servers, oldest first.
+    ///
+    /// K3s does not have to be running. Snapshots that are only in S3 are not listed.
+    List,
+    Restore(K3sRestoreArgs),
+}
+
+/// Replace all Kubernetes objects with those of a snapshot.
+///
+/// Verifies the snapshot, stops all K3s servers, restores the snapshot on its server, and joins the
+/// other servers again. Each server keeps its previous data. If the command is interrupted, run it
+/// again.
+#[derive(Debug, Args)]
+pub(crate) struct K3sRestoreArgs {
+    /// The snapshot's name, as `k3s-snapshot list` prints it.
+    #[arg(value_name = "SNAPSHOT")]
+    pub(crate) name: String,
+    /// Use the copy on this server, if several servers have the snapshot.
+    #[arg(long, value_name = "NODE")]
+    pub(crate) on: Option<String>,
+    /// Confirm with the cluster's name instead of a prompt.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) confirm: Option<String>,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &K3sSnapshotCommand) -> Result<Exit, Failure> {
     let K3sSnapshotCommand::Restore(args) = command else {

@@ -3,17 +3,29 @@
 
 use std::collections::BTreeMap;
 
-use super::block_on;
-use crate::cli::{Globals, LockCommand};
-use crate::connection::connect;
-use crate::error::{Exit, Failure};
+use clap::Subcommand;
+
+use crate::cmd::pipeline::snapshot::reachability_exit;
+use crate::cmd::runtime::block_on;
 use crate::facts::Needs;
-use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::{ObservedState, UnreachableKind};
+use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, lock as lock_report};
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
+
+/// Inspect the locks that runs hold on the nodes.
+///
+/// A lock never needs to be released manually. It is released when its run ends, or 30 s after the
+/// machine that started the run becomes unreachable.
+#[derive(Debug, Subcommand)]
+pub(crate) enum LockCommand {
+    /// Show each node's lock holder and steps left by interrupted runs.
+    Status,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<Exit, Failure> {
     let LockCommand::Status = command;

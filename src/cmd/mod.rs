@@ -9,14 +9,12 @@ mod alerts;
 mod apply;
 mod backup;
 mod bundle;
-mod completions;
 mod consent;
 mod data;
 mod destroy;
 mod dr;
 mod drift;
 mod drill;
-mod environment;
 mod exec;
 mod explain;
 mod failover;
@@ -31,7 +29,6 @@ mod kubeconfig;
 mod leader;
 mod lock;
 mod logs;
-mod man;
 mod node;
 mod outage;
 mod output;
@@ -46,26 +43,27 @@ mod render;
 mod secrets;
 mod restore;
 mod rollback;
+mod runtime;
 mod ssh;
 mod status;
-mod topology;
 mod upgrade;
 mod validate;
+pub mod cli;
+mod preflight;
+mod pipeline;
 
 #[cfg(test)]
 pub(crate) mod tests;
 
 use std::ffi::OsString;
-use std::future::Future;
-use std::mem::ManuallyDrop;
 
-use tokio::runtime::{Builder, Runtime};
-
-use crate::alias::Aliases;
-use crate::cli::{Cli, Command, Globals, NodeCommand, is_json_requested, upgrade_arguments};
-use crate::error::{Exit, Failure, Reason};
+use crate::cmd::cli::{Cli, Command, is_json_requested, upgrade_arguments};
+use crate::cmd::node::args::NodeCommand;
+use crate::inventory::alias::Aliases;
 use crate::report::debug_log;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::{Ui, UiOptions};
+use crate::workspace::options::Globals;
 
 /// Parses the arguments and runs the command.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
@@ -92,10 +90,13 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         crate::workspace::deprecations::print_for_argument(&ui, message);
     }
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    for warning in environment::warnings(variables) {
+    for warning in cli::environment::warnings(variables) {
         ui.note(&warning);
     }
-    let result = match (crate::connection::local_files::check_identity_exists(&cli.globals), &cli.command) {
+    let result = match (
+        crate::workspace::connection::local_files::check_identity_exists(&cli.globals),
+        &cli.command,
+    ) {
         (Ok(()), _) => run(&ui, &cli),
         (Err(failure), Command::DriftCheck(args)) => drift::fail(&ui, &cli.globals, args, failure),
         (Err(failure), _) => Err(failure),
@@ -123,15 +124,15 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
     let globals = &cli.globals;
     match &cli.command {
         Command::Init(args) => init::run(ui, globals, args),
-        Command::Adopt { confirm } => adopt::run(ui, globals, confirm.as_deref()),
+        Command::Adopt(args) => adopt::run(ui, globals, args.confirm.as_deref()),
         Command::Import(command) => import::run(ui, globals, command),
-        Command::Validate => validate::run(ui, globals),
-        Command::Fmt { check, upgrade } => fmt::run(ui, globals, *check, *upgrade),
+        Command::Validate(_) => validate::run(ui, globals),
+        Command::Fmt(args) => fmt::run(ui, globals, args.check, args.upgrade),
         Command::Plan(args) => plan::run(ui, globals, args),
         Command::Apply(args) => apply::run(ui, globals, args),
         Command::Destroy(args) => destroy::run(ui, globals, args),
         Command::DriftCheck(args) => drift::run(ui, globals, args),
-        Command::Status { dsn, watch } => status::run(ui, globals, *dsn, *watch),
+        Command::Status(args) => status::run(ui, globals, args.dsn, args.watch),
         Command::Lock(command) => lock::run(ui, globals, command),
         Command::Hosts(command) => hosts::run(ui, globals, command),
         Command::Node(NodeCommand::Add(args)) => node::add(ui, globals, args),
@@ -166,11 +167,11 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Graph(args) => graph::run(ui, globals, args),
         Command::Render(args) => render::run(ui, globals, args),
         Command::Explain(args) => explain::run(ui, globals, args),
-        Command::History => history::run(ui, globals),
-        Command::Rollback { run, auto_approve } => rollback::run(ui, globals, run.as_deref(), *auto_approve),
+        Command::History(_) => history::run(ui, globals),
+        Command::Rollback(args) => rollback::run(ui, globals, args.run.as_deref(), args.auto_approve),
         Command::Schema => explain::keys::print_schema(ui, globals),
-        Command::Completions { shell } => completions::run(ui, *shell),
-        Command::Man { directory } => man::run(ui, directory),
+        Command::Completions { shell } => cli::completions::run(ui, *shell),
+        Command::Man { directory } => cli::man::run(ui, directory),
     }
 }
 
@@ -186,22 +187,4 @@ fn print_failure(ui: &Ui, failure: &Failure) {
         return;
     }
     ui.print_error(&failure.text(ui.error_paint()));
-}
-
-/// Runs `future` on a multi-threaded runtime.
-fn block_on<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    Ok(runtime(Builder::new_multi_thread())?.block_on(future))
-}
-
-/// Runs `future` on the current thread, which saves the memory that each worker thread would retain. Use this
-/// only for commands that do not prompt while connected, and that exit after printing a report.
-fn block_on_this_thread<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    // Leak the runtime, so that the report does not wait for the connections to close.
-    Ok(ManuallyDrop::new(runtime(Builder::new_current_thread())?).block_on(future))
-}
-
-fn runtime(mut builder: Builder) -> Result<Runtime, Failure> {
-    let runtime = builder.enable_all().build();
-    runtime
-        .map_err(|error| Failure::new(Reason::Internal, format!("cannot start the async runtime: {error}")))
 }

@@ -1,16 +1,35 @@
 //! `output`: prints the values that the playbooks declare, such as endpoints and connection URLs.
 
-use crate::cli::{Globals, OutputArgs};
-use crate::error::{Exit, Failure, Reason};
-use crate::expand::Output;
+use clap::Args;
+
+use crate::base::wildcard;
 use crate::inventory::nearest;
+use crate::playbook::expand::Output;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::outputs::{self, OutputRow, Shown};
 use crate::report::ui::Ui;
 use crate::secrets::CA_SECRET_NAME;
-use crate::wildcard;
+use crate::workspace::options::Globals;
 use crate::workspace::outputs::{OutputRenderer, sorted_outputs};
 use crate::workspace::secrets_access::{SecretsAccess, load_secrets};
 use crate::workspace::{Workspace, tolerant_load};
+
+/// Print endpoints, connection URLs and the CA certificate.
+///
+/// With exactly one name, prints only that value, for use in scripts. Passwords are hidden and left out
+/// of URLs, unless you pass --show-secrets or name a password itself. Does not connect to any node.
+#[derive(Debug, Args)]
+pub(crate) struct OutputArgs {
+    /// Names of outputs, or patterns such as `postgres.*` [default: all].
+    #[arg(value_name = "NAME")]
+    pub(crate) names: Vec<String>,
+    /// Print passwords, and include them in URLs.
+    #[arg(long)]
+    pub(crate) show_secrets: bool,
+    /// Print variable assignments for a .env file or a shell.
+    #[arg(long)]
+    pub(crate) dotenv: bool,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &OutputArgs) -> Result<Exit, Failure> {
     if args.dotenv && ui.is_json() {

@@ -5,19 +5,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 use std::process::{Command, Stdio};
 
+use clap::Args;
 use serde_json::json;
 
 use super::bundle::stream_sha256;
-use crate::cli::{Globals, PinArgs};
-use crate::error::{Exit, Failure, Reason};
-use crate::plain_file::MAX_FILE_BYTES;
-use crate::problem::Problems;
+use crate::base::plain_file::MAX_FILE_BYTES;
+use crate::base::problem::Problems;
+use crate::playbook::resource::{Kind, PinnedFile, is_sha256};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
 use crate::report::ui::Ui;
-use crate::resource::{Kind, PinnedFile, is_sha256};
 use crate::workspace::Workspace;
 use crate::workspace::lock_file::{LockFile, LockedFile};
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
+
+/// Record the checksums of the declared versions in cluster.lock.
+///
+/// Fetches the vendors' checksum files over HTTPS. Existing entries are never changed. Does not connect to
+/// any node.
+#[derive(Debug, Args)]
+pub(crate) struct PinArgs {
+    /// Pin only for this architecture, as printed by `uname -m`.
+    #[arg(long, value_name = "ARCH", value_parser = ["x86_64", "aarch64"])]
+    pub(crate) arch: Option<String>,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PinArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;

@@ -3,19 +3,59 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use super::{block_on_this_thread, html_file, validate};
-use crate::cli::{Globals, PlanArgs};
-use crate::connection::connect;
-use crate::error::{Exit, Failure};
-use crate::pipeline::describe::PlanReportBuilder;
-use crate::pipeline::snapshot;
-use crate::pipeline::snapshot::SnapshotOptions;
-use crate::pipeline::{ownership, saved};
+use clap::Args;
+
+use super::{html_file, validate};
+use crate::cmd::pipeline::describe::PlanReportBuilder;
+use crate::cmd::pipeline::snapshot::SnapshotOptions;
+use crate::cmd::pipeline::{ownership, saved, snapshot};
+use crate::cmd::runtime::block_on_this_thread;
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure};
 use crate::report::plan::PlanReport;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::{AllowArgs, Globals, SelectArgs};
 use crate::workspace::secrets_access::SecretsAccess;
+
+/// Show the changes that `apply` would make, and why.
+///
+/// Changes nothing on any node.
+#[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each bool is an independent flag")]
+pub(crate) struct PlanArgs {
+    /// Exit with 2 if there are changes.
+    #[arg(long)]
+    pub(crate) detailed_exitcode: bool,
+    /// Print one line per component: nodes, changes and interruptions.
+    #[arg(long)]
+    pub(crate) summary: bool,
+    /// Print the plan as Markdown, for a comment on a pull request.
+    #[arg(long, conflicts_with_all = ["summary", "json"])]
+    pub(crate) markdown: bool,
+    /// Write no file on this machine.
+    ///
+    /// Missing secrets get temporary values, and unknown host keys are refused instead of pinned.
+    #[arg(long, conflicts_with_all = ["html", "out"])]
+    pub(crate) no_write: bool,
+    /// Do not show file diffs.
+    #[arg(long)]
+    pub(crate) no_diff: bool,
+    /// Has no effect. Accepted for compatibility with earlier releases.
+    #[arg(long, hide = true)]
+    pub(crate) full: bool,
+    /// Also write the plan to this HTML file, readable only by you.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) html: Option<PathBuf>,
+    /// Save the plan for `apply FILE`. The file contains no secrets.
+    #[arg(short, long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) allow: AllowArgs,
+    #[command(flatten)]
+    pub(crate) select: SelectArgs,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, Failure> {
     let start = Instant::now();

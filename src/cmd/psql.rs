@@ -1,14 +1,35 @@
 //! `psql`: runs psql on a node over SSH, as the superuser with peer authentication.
 
+use clap::Args;
+
 use super::ssh;
-use crate::cli::{Globals, PsqlArgs};
+use crate::base::shell::words;
 use crate::component::pgbackrest::Instance;
-use crate::error::{Exit, Failure, Reason};
 use crate::inventory::{Host, Sudo};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::shell::words;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
+
+/// Open psql on the primary as the superuser.
+///
+/// psql runs on the node over SSH, so it needs no password or local client. To run a local file, use
+/// `hacluster psql <FILE`. The exit code is that of psql.
+#[derive(Debug, Args)]
+pub(crate) struct PsqlArgs {
+    /// Connect to this node instead of the primary.
+    #[arg(long, value_name = "NODE")]
+    pub(crate) on: Option<String>,
+    /// Connect to a component, such as timescaledb, instead of the cluster.
+    #[arg(long, value_name = "COMPONENT")]
+    pub(crate) component: Option<String>,
+    /// Arguments for psql, such as a database name or `-c SQL`.
+    ///
+    /// Put `--` first if they begin with a flag that hacluster also has: -f, -h, -q, -v or -V.
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    pub(crate) arguments: Vec<String>,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PsqlArgs) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;

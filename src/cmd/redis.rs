@@ -2,20 +2,46 @@
 
 use std::collections::BTreeMap;
 
+use clap::{Args, Subcommand};
 use serde_json::json;
 
-use super::{block_on, consent};
-use crate::cli::{Globals, RedisCommand, RedisPromoteArgs};
+use super::consent;
+use crate::cmd::runtime::block_on;
 use crate::component::redis::config::standby_pair;
 use crate::component::redis::operations::promotion::{Method, Promotion};
-use crate::connection::{checkout, connect};
-use crate::error::{Exit, Failure, Reason};
 use crate::facts::Needs;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::{checkout, connect};
 use crate::workspace::history_entry::HistoryEntry;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
+
+/// Change the primary of a Redis that has a standby.
+#[derive(Debug, Subcommand)]
+pub(crate) enum RedisCommand {
+    Promote(RedisPromoteArgs),
+}
+
+/// Make a node the Redis primary.
+///
+/// Requires `redis.standby = true`. If the primary is running, writes pause until the standby has all
+/// of them, and the nodes swap roles. Otherwise the command asks for confirmation, and the other node
+/// becomes the standby when it returns.
+#[derive(Debug, Args)]
+pub(crate) struct RedisPromoteArgs {
+    /// The node to promote.
+    #[arg(value_name = "NODE")]
+    pub(crate) name: String,
+    /// Promote the node even if it is known to lack data that the other node has.
+    #[arg(long)]
+    pub(crate) allow_data_loss: bool,
+    /// Confirm with the cluster's name instead of a prompt.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) confirm: Option<String>,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &RedisCommand) -> Result<Exit, Failure> {
     let RedisCommand::Promote(args) = command;

@@ -6,23 +6,41 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::block_on;
-use crate::cli::{Globals, RenderArgs};
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
+use clap::Args;
+use serde_json::json;
+
+use crate::cmd::runtime::block_on;
+use crate::component::registry::functions::SIZED_SETTINGS;
 use crate::exec::now;
-use crate::expand::{Resource, needs};
 use crate::facts::{Facts, Needs, probe_body};
-use crate::registry::config::NodeSizing;
-use crate::registry::functions::SIZED_SETTINGS;
-use crate::render::{RenderError, Renderer};
+use crate::inventory::product::postgres::sizing::NodeSizing;
+use crate::playbook::expand::{Resource, needs};
+use crate::playbook::render::{RenderError, Renderer};
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::sanitize::sanitize_text;
 use crate::report::ui::Ui;
 use crate::secrets::Secrets;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use serde_json::json;
+
+/// Render a template for one node, with secrets redacted.
+///
+/// Connects to the node only if the template uses its facts.
+#[derive(Debug, Args)]
+pub(crate) struct RenderArgs {
+    /// Name of the template, such as `etcd/member.env.j2`.
+    #[arg(required_unless_present = "probe")]
+    pub(crate) template: Option<String>,
+    /// Print the script that `plan` uses to probe this node instead.
+    #[arg(long, value_name = "NODE", conflicts_with_all = ["template", "host"])]
+    pub(crate) probe: Option<String>,
+    /// Render the template for this node.
+    #[arg(long, value_name = "NODE", required_unless_present = "probe")]
+    pub(crate) host: Option<String>,
+}
 
 /// The template to render and the host to render it for.
 struct RenderRequest<'a> {

@@ -1,15 +1,33 @@
 //! `rollback`: restores the inventory of an earlier run and applies it.
 
+use clap::Args;
+
 use super::{apply, consent, node};
-use crate::cli::{ApplyArgs, Globals};
-use crate::error::{Exit, Failure, Reason};
+use crate::base::replace::replace_file;
+use crate::cmd::apply::args::ApplyArgs;
 use crate::exec::PastRun;
 use crate::inventory::Inventory;
-use crate::replace::replace_file;
 use crate::report::diff::unified;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
+use crate::workspace::options::Globals;
 use crate::workspace::state_dir::recorded_runs;
 use crate::workspace::user_files;
+
+/// Undo the last apply, or return to an earlier run's inventory.
+///
+/// Shows how cluster.toml changes, asks for confirmation, saves the current file as
+/// cluster.toml.old, and applies. Custom playbooks and templates, secrets and data are not rolled
+/// back.
+#[derive(Debug, Args)]
+pub(crate) struct RollbackArgs {
+    /// A run listed by `history` [default: the run before the last change of settings].
+    #[arg(value_name = "RUN")]
+    pub(crate) run: Option<String>,
+    /// Do not ask for confirmation.
+    #[arg(long)]
+    pub(crate) auto_approve: bool,
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> Result<Exit, Failure> {
     let inventory = user_files::inventory(globals)?;

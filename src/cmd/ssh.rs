@@ -3,18 +3,32 @@
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
-use super::{block_on, status};
-use crate::cli::{Globals, SshArgs};
-use crate::connection::targets::{Credentials, build_targets, local_path};
-use crate::connection::{connect, ssh_config};
-use crate::error::{Exit, Failure, Reason};
-use crate::group::GroupId;
+use clap::Args;
+
+use super::status;
+use crate::base::shell::words;
+use crate::cmd::runtime::block_on;
+use crate::playbook::group::GroupId;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::shell::words;
 use crate::transport::SshTarget;
-use crate::workspace::Workspace;
+use crate::workspace::connection::targets::{Credentials, build_targets, local_path};
+use crate::workspace::connection::{connect, ssh_config};
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::tolerant_load;
+use crate::workspace::{Workspace, tolerant_load};
+
+/// Open an SSH session on a node.
+///
+/// Runs `ssh` with the node's address, port, user, key and jump hosts from the inventory.
+#[derive(Debug, Args)]
+pub(crate) struct SshArgs {
+    /// The name of the node, or `leader` for the PostgreSQL primary.
+    pub(crate) node: String,
+    /// A command to run instead of a login shell.
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    pub(crate) command: Vec<String>,
+}
 
 const LEADER: &str = "leader";
 

@@ -5,10 +5,10 @@
 
 use serde_json::{Map, Value as Json};
 
+use crate::base::problem::Problem;
 use crate::component::postgres::checks::parameters::problem_at_key;
 use crate::inventory::suggest::nearest;
 use crate::inventory::{Catalog, Declaration, Inventory};
-use crate::problem::Problem;
 
 const CATALOG: &str = include_str!("service_parameters.tsv");
 const CODE: &str = "HAC-E078";

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use crate::group::GroupId;
+use crate::playbook::group::GroupId;
 use crate::transport::Connection;
 
 /// The time limit for the leader's preparation script, which may have to flush all of the server's

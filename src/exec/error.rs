@@ -1,8 +1,8 @@
 //! Errors that abort a run, as opposed to failures of individual steps.
 
+use crate::base::problem::Problems;
 use crate::facts::LockHolder;
 use crate::plan::OutdatedSecrets;
-use crate::problem::Problems;
 
 /// The error for a host whose lock is held by another run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! The progress events of a run. Reporters decide how to display them, so events must never contain
 //! a secret.
 
-use crate::group::{Refusal, RefusalReason};
+use crate::playbook::group::{Refusal, RefusalReason};
 use serde::Serialize;
 
 use super::step_action::StepAction;

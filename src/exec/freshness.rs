@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::mutex::lock;
-use crate::group::GroupId;
+use crate::playbook::group::GroupId;
 
 /// The maximum age at which a probe result can be reused, about five times the duration of a probe
 /// of healthy members. The age is longer in tests, which count probes and must pass on a busy
@@ -107,7 +107,8 @@ mod tests {
     fn after_polls(polls: &[bool]) -> ProbeFreshness {
         let freshness = ProbeFreshness::default();
         for (number, healthy) in (1..).zip(polls) {
-            freshness.record_poll(freshness.last_change() + APART * number, &GroupId::ALL, |_| *healthy);
+            freshness
+                .record_poll(freshness.last_change() + APART * number, GroupId::built_in(), |_| *healthy);
         }
         freshness
     }
@@ -146,7 +147,7 @@ mod tests {
         let (freshness, before) = (after_polls(&[true, true]), Instant::now());
         freshness.record_change();
         assert!(!freshness.is_stable(GroupId::ETCD, APART));
-        freshness.record_poll(before, &GroupId::ALL, |_| true);
+        freshness.record_poll(before, GroupId::built_in(), |_| true);
         assert!(!freshness.is_stable(GroupId::ETCD, Duration::ZERO));
         let old = before.checked_sub(MAX_AGE).unwrap();
         lock(&freshness.healthy).insert(GroupId::ETCD, (old, old));

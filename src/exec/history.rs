@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::journal::{JournalRecord, VERSION, parse_records, runs_dir};
 use super::operation;
 use super::provenance::Provenance;
-use crate::format_version::NewerFormat;
+use crate::base::format_version::NewerFormat;
 
 /// The summary of an earlier run by this user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::event::Outcome;
 use super::provenance::Provenance;
-use crate::format_version;
+use crate::base::format_version;
 
 /// The format version of journals and operation records, stored in the first line of each file.
 pub(super) const VERSION: u32 = 1;

@@ -11,8 +11,8 @@ use tracing::debug;
 
 use super::error::{ApplyError, LockConflict};
 use super::event::{Event, EventSink};
+use crate::base::shell::quote;
 use crate::facts::{LockHolder, RunningBatch};
-use crate::shell::quote;
 use crate::transport::{Connection, HeldProcess, TransportError};
 
 /// The interval between the heartbeats that keep a host's lock alive. A plain `flock` is not

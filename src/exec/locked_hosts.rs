@@ -12,9 +12,9 @@ use super::connections::RunConnections;
 use super::error::ApplyError;
 use super::event::{Event, EventSink};
 use super::lock::{self, ClusterLock, describe_holder, new_run_id};
-use crate::group::GroupId;
-use crate::redact::SecretMask;
-use crate::resource::Script;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Script;
+use crate::secrets::redact::SecretMask;
 use crate::transport::{Connection, Output};
 
 /// A set of hosts that no other run can change until this value is dropped.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::expand::Resource;
-use crate::quorum::majority;
+use crate::base::quorum::majority;
+use crate::playbook::expand::Resource;
 
 /// Returns the reason why a run must not change groups, if the hosts it has locked hold no majority
 /// of the votes. If no group has voting members, each host in a group counts as one vote.

@@ -3,10 +3,9 @@
 //! These records are stored separately from the journals, so that they never count as the last
 //! apply.
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
@@ -14,8 +13,8 @@ use super::journal::VERSION;
 use super::lock::new_run_id;
 use super::provenance::Provenance;
 use super::summary::now;
-use crate::format_version;
-use crate::replace::replace_file;
+use crate::base::format_version;
+use crate::base::replace::replace_file;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

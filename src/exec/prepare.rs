@@ -13,8 +13,8 @@ use super::journal::{self, Journal, JournalRecord};
 use super::lock::{self, ClusterLock, describe_holder};
 use super::run::Apply;
 use super::summary::now;
+use crate::base::shell::quote;
 use crate::facts::RunningBatch;
-use crate::shell::quote;
 use crate::transport::{Connection, Prober};
 
 /// The maximum age at which the plan's facts are reused after locking, provided that no other run
@@ -121,7 +121,8 @@ impl Apply<'_> {
     /// secrets, unmanaged files, or an unapproved difference from the confirmed plan.
     pub(super) async fn replan(&mut self) -> Result<(), ApplyError> {
         let probers = self.connections.iter().map(|(h, c)| (h.clone(), Prober::new(Arc::clone(c)))).collect();
-        let gathered = probe_all(&probers, &crate::expand::needs(self.planner.resources), &()).await;
+        let gathered =
+            probe_all(&probers, &crate::playbook::expand::needs(self.planner.resources), &()).await;
         self.observed.mark_unreachable(gathered.failed);
         self.observed.update(gathered.ok, now());
         let split_brain = self.observed.view.services.split_brain_messages();

@@ -5,9 +5,9 @@ use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::replace::{parent_dir, resolve_symlinks};
 use crate::inventory::base_file_of;
-use crate::ledger::AppliedCommit;
-use crate::replace::{parent_dir, resolve_symlinks};
+use crate::plan::ledger::AppliedCommit;
 
 /// The user who started a run, and the version of the cluster's files that the run used. Records of
 /// earlier releases have none of these fields.

@@ -17,16 +17,15 @@ use super::lock::{self, new_run_id};
 use super::majority::no_majority_reason;
 use super::provenance::Provenance;
 use super::run_loop::{StopSignals, listen_for_stop_signals, run_schedule, wait_for_signals};
-use super::schedule::Schedule;
 use super::schedule::task::{Parallelism, Task};
-use super::schedule::{is_disruptive_change, is_serial_change};
+use super::schedule::{Schedule, is_disruptive_change, is_serial_change};
 use super::step_action::StepAction;
 use super::summary::RunSummary;
 use super::worker::Worker;
 use super::worker::health_poll::group_needs;
-use crate::ledger::StoreRecord;
+use crate::plan::ledger::StoreRecord;
 use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, Planner, Selection};
-use crate::resource::{Change, Kind};
+use crate::playbook::resource::{Change, Kind};
 use crate::transport::Connection;
 
 /// A confirmed plan, with the connections and options that are needed to apply it.

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::plan::Assessment;
-use crate::resource::{Change, Kind, is_sensitive_field};
+use crate::playbook::resource::{Change, Kind, is_sensitive_field};
 
 /// The action that a step performs on its resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -72,7 +72,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::resource::FieldChange;
+    use crate::playbook::resource::FieldChange;
 
     fn assessment(kind: &Kind, change: Change) -> Assessment {
         Assessment::new(0, "n1/x:y".into(), "n1", kind.clone(), change)

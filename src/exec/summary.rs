@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::step_action::StepAction;
-use crate::expand::Resource;
+use crate::playbook::expand::Resource;
 
 /// The reason given for work that was not started or not awaited because the run was stopped.
 pub(super) const STOPPED: &str = "the run was interrupted";

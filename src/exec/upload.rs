@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
+use crate::base::shell::quote;
 use crate::facts::HOST_STATE_DIR;
-use crate::shell::quote;
 use crate::transport::{Connection, HeldProcess, TransportError};
 
 /// The number of chunks that may be unacknowledged while the next is sent.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::shell::{quote, words};
+use crate::base::shell::{quote, words};
 
 /// The number of seconds that a section of a probe may take before it counts as unreadable.
 pub(super) const SECTION_SECONDS: u32 = 10;

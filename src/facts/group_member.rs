@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::reading::is_timeout;
-use crate::shared::Shared;
-use crate::shell::quote;
+use crate::base::shared::Shared;
+use crate::base::shell::quote;
+use crate::facts::reading::is_timeout;
 
 /// The timeout of each command. The four commands of a probe run in sequence.
 const COMMAND_SECONDS: u32 = 5;

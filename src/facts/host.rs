@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::commands::SECTION_SECONDS;
 use super::needs::Needs;
-use crate::reading::NOT_FOUND_STATUS;
+use crate::facts::reading::NOT_FOUND_STATUS;
 
 /// The directory in which hacluster keeps its state on a host.
 pub const HOST_STATE_DIR: &str = "/var/lib/hacluster";

@@ -1,7 +1,7 @@
 //! Scans a host's network for machines that use given addresses or send VRRP advertisements.
 
 use super::Fact;
-use crate::shell::{quote, words};
+use crate::base::shell::{quote, words};
 
 const SCAN_PROGRAM: &str = include_str!("lan.pl");
 

@@ -23,6 +23,9 @@ mod probe;
 mod commands;
 mod rows;
 mod view;
+pub mod reading;
+pub mod release;
+pub mod services;
 
 use std::collections::BTreeMap;
 
@@ -39,11 +42,11 @@ pub use probe::{probe_body, probe_program};
 pub use rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};
 pub use view::View;
 
-pub(crate) use crate::reading::unanswered_fact;
-pub use crate::reading::{Fact, Health, ObservedHealth, VoteTally};
+pub(crate) use crate::facts::reading::unanswered_fact;
+pub use crate::facts::reading::{Fact, Health, ObservedHealth, VoteTally};
 
-use crate::registry::services::ServiceFacts;
-use crate::shared::Shared;
+use crate::base::shared::Shared;
+use crate::facts::services::probes::ServiceFacts;
 
 /// The facts that a probe collected from one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::lan::LanNeeds;
-use crate::registry::services::ServiceNeeds;
-use crate::secret::Secret;
-use crate::shared::Shared;
+use crate::base::shared::Shared;
+use crate::facts::services::probes::ServiceNeeds;
+use crate::secrets::secret::Secret;
 
 /// The facts to collect from one host. The fields are sets, so a fact that several resources need
 /// is collected once.

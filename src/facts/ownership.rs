@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::commands::SECTION_SECONDS;
-use crate::shell::words;
+use crate::base::shell::words;
 
 const SIMULATE_REMOVALS: &str = include_str!("removals.sh");
 

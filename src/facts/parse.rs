@@ -9,7 +9,7 @@ use super::lines::RowPreference;
 use super::needs::Needs;
 use super::rows::UnitFact;
 use super::{Fact, Facts, lan, lines, unanswered_fact};
-use crate::reading::{GETENT_STATUSES, LOOKUP_STATUSES, NOT_FOUND_STATUS, TIMED_OUT};
+use crate::facts::reading::{GETENT_STATUSES, LOOKUP_STATUSES, NOT_FOUND_STATUS, TIMED_OUT};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FactsParseError {

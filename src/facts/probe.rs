@@ -7,8 +7,8 @@ use super::commands::{self, SECTION_SECONDS};
 use super::needs::Needs;
 use super::ownership::{package_defaults_command, removals_command};
 use super::{host, lan};
-use crate::reading::NOT_FOUND_STATUS;
-use crate::shell::quote;
+use crate::base::shell::quote;
+use crate::facts::reading::NOT_FOUND_STATUS;
 
 const CONFINE: &str = include_str!("confine.sh");
 
@@ -155,7 +155,7 @@ mod tests {
 
     use super::*;
     use crate::facts::{Fact, parse_facts};
-    use crate::secret::Secret;
+    use crate::secrets::secret::Secret;
 
     #[test]
     fn query_receives_its_input_on_stdin() {

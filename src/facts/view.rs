@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Fact, Facts, HOST_STATE_DIR};
-use crate::registry::services_view::ServicesView;
+use crate::facts::services::view::ServicesView;
 
 /// The current state of the cluster, derived from the facts of all hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

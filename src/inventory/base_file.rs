@@ -10,9 +10,9 @@ use std::sync::Arc;
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::problem::Problem;
-use crate::span::Source;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::problem::Problem;
+use crate::base::span::Source;
 
 const CODE: &str = "HAC-E243";
 

@@ -11,11 +11,11 @@ use super::port_map::PortRule;
 use super::role;
 use super::schema::Schema;
 use super::table::Table as _;
-use crate::alias::Aliases;
-use crate::builtin::{self, SourceFiles};
-use crate::problem::Problem;
-use crate::registry::port_map::PORT_MAP;
-use crate::registry::tables::{BuiltIn, TABLES, distinctive_setting};
+use crate::base::builtin::{self, SourceFiles};
+use crate::base::problem::Problem;
+use crate::inventory::alias::Aliases;
+use crate::inventory::product::port_map::PORT_MAP;
+use crate::inventory::product::tables::{BuiltIn, TABLES, distinctive_setting};
 
 #[derive(Debug)]
 pub struct Catalog {

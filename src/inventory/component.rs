@@ -2,7 +2,7 @@
 
 use super::role::{METRICS_GATEWAY, PKI};
 use super::tables::Tables;
-use crate::registry::tables::BUILT_IN_COMPONENTS;
+use crate::inventory::product::tables::BUILT_IN_COMPONENTS;
 
 /// A component and whether the inventory enables it.
 #[derive(Debug, Clone, PartialEq, Eq)]

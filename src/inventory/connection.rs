@@ -1,4 +1,4 @@
-//! A connection that one component makes to the port of another. `registry::connections` lists them.
+//! A connection that one component makes to the port of another. `product::connections` lists them.
 
 use super::host::Host;
 use super::value::address::Cidr;

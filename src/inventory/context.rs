@@ -13,12 +13,17 @@ use super::quorum::Votes;
 use super::tables::Tables;
 use super::value::service_names::endpoint_authority;
 use super::virtual_router::VirtualRouter;
-use crate::registry::config::Contents;
-use crate::registry::config::PostgresInstance;
-use crate::registry::config::reserved_memory;
-use crate::registry::config::{DockerApp, Guest, NodeSizing, Overlay, Route, Server};
-use crate::registry::config::{cron_jobs, image_digests, ingress_apps};
-use crate::registry::config::{region_slot, region_variables};
+use crate::inventory::product::app::{DockerApp, cron_jobs, ingress_apps};
+use crate::inventory::product::dr::{region_slot, region_variables};
+use crate::inventory::product::edge::Route;
+use crate::inventory::product::k3s::pinned_images::image_digests;
+use crate::inventory::product::k3s::reserved_memory::reserved_memory;
+use crate::inventory::product::overlay::Overlay;
+use crate::inventory::product::postgres::contents::Contents;
+use crate::inventory::product::postgres::objects::PostgresInstance;
+use crate::inventory::product::postgres::server::Server;
+use crate::inventory::product::postgres::sizing::NodeSizing;
+use crate::inventory::product::proxmox::Guest;
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
 pub(super) fn context(tables: &Tables, hosts: &[Host]) -> Value {

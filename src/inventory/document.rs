@@ -10,11 +10,11 @@ use std::sync::{Arc, OnceLock};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::problem::{MAX_PROBLEMS, Problem, Severity};
-use crate::registry::checks;
-use crate::registry::config::{is_region_file, region_files};
-use crate::span::Source;
+use super::check::RULES;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::problem::{MAX_PROBLEMS, Problem, Severity};
+use crate::base::span::Source;
+use crate::inventory::product::dr::{is_region_file, region_files};
 
 use super::catalog::Catalog;
 use super::file::Inventory;
@@ -273,7 +273,7 @@ fn model(
     let syntax_ok = syntax.problems.is_empty();
     let typed = reader.problems.into_iter().filter(|p| visible(p) && (syntax_ok || p.code != "HAC-E014"));
     let skips_rules = syntax.structure || reader.misnamed || purpose == Purpose::OtherRegion;
-    let checked = if skips_rules { Vec::new() } else { checks::all(&read) };
+    let checked = if skips_rules { Vec::new() } else { RULES(&read) };
     // Drop validation errors about values that already have an error.
     let checked = checked.into_iter().filter(|problem| {
         visible(problem)

@@ -9,8 +9,8 @@ use super::load::parse;
 use super::reader::Spans;
 use super::value::address::Cidr;
 use super::value::major::Major;
-use crate::problem::Problems;
-use crate::registry::config::ExistingSettings;
+use crate::base::problem::Problems;
+use crate::inventory::product::postgres::existing::ExistingSettings;
 
 /// A node of the new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]

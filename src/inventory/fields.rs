@@ -9,7 +9,7 @@ use super::key::Key;
 use super::reader::{Node, Reader};
 use super::value::Value;
 use super::{example, suggest};
-use crate::problem::Problem;
+use crate::base::problem::Problem;
 
 /// The keys of one table that is being read.
 pub(crate) struct Fields<'a, 't> {

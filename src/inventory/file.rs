@@ -3,9 +3,9 @@
 use std::ops::{Deref, Range};
 use std::sync::{Arc, OnceLock};
 
-use crate::alias::{Aliases, Rewrite};
-use crate::problem::{Problem, Severity};
-use crate::span::{Source, SourceLocation};
+use crate::base::problem::{Problem, Severity};
+use crate::base::span::{Source, SourceLocation};
+use crate::inventory::alias::{Aliases, Rewrite};
 
 use super::failure_domain::{FailureDomain, group_by_domain};
 use super::host::{Host, hosts};
@@ -14,7 +14,7 @@ use super::quorum::Votes;
 use super::reader::Spans;
 use super::tables::Tables;
 use super::{base_file, context};
-use crate::registry::defaults::DERIVED_DEFAULTS;
+use crate::inventory::product::defaults::DERIVED_DEFAULTS;
 
 /// A parsed `cluster.toml` with its defaults filled in. It derefs to its tables, so `inventory.postgres.port`
 /// is a value and `inventory.location_of("postgres.port")` is its location.

@@ -5,7 +5,7 @@ use toml::{Table, Value};
 
 use super::file::Inventory;
 use super::load::checked;
-use crate::alias::replay;
+use crate::inventory::alias::replay;
 
 impl Inventory {
     /// Returns a copy of the inventory with the values at the given paths (`vip.database`, `node[0].address`)

@@ -12,7 +12,8 @@ use super::roles::roles;
 use super::tables::{DeclaredTable, Tables};
 use super::value::address::Cidr;
 use super::value::text::Name;
-use crate::registry::config::{HYPERVISOR, Overlay, hypervisors};
+use crate::inventory::product::overlay::Overlay;
+use crate::inventory::product::proxmox::{HYPERVISOR, hypervisors};
 
 /// The host name and role of the TrueNAS system that runs the NAS node.
 const TRUENAS: &str = "truenas";

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use super::file::Inventory;
-use crate::problem::Problem;
+use crate::base::problem::Problem;
 
 /// If `problem` is about an address in a key that takes a host name, suggests that host's name.
 pub(super) fn suggest_host_name(mut problem: Problem, inventory: &Inventory) -> Problem {

@@ -5,8 +5,7 @@ use std::net::Ipv6Addr;
 
 use serde::{Serialize, Serializer};
 
-use super::reader::Node;
-use super::reader::Reader;
+use super::reader::{Node, Reader};
 use super::value::characters::{check_characters, quoted};
 use super::value::dns_name::host_or_address;
 use super::value::invalid::InvalidValue;

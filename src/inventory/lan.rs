@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use super::cluster::Network;
 use super::value::address::Cidr;
 use super::value::text::Name;
-use crate::registry::tables::BuiltIn;
+use crate::inventory::product::tables::BuiltIn;
 
 /// The network of one site. Its nodes share a broadcast domain, so ARP reaches all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]

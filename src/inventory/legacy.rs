@@ -17,9 +17,9 @@ use toml::de::{DeTable, DeValue};
 
 use super::catalog::Catalog;
 use super::value::time_zone::time_zone;
-use crate::alias::{Action, KeyPath, Rewriter, Scope, Segment, Upgrade, set_variable};
-use crate::problem::Problem;
-use crate::span::Source;
+use crate::base::problem::Problem;
+use crate::base::span::Source;
+use crate::inventory::alias::{Action, KeyPath, Rewriter, Scope, Segment, Upgrade, set_variable};
 
 /// Tables that the first release accepted but did not install.
 const FORMERLY_IGNORED_TABLES: [&str; 8] =

@@ -2,7 +2,7 @@
 
 use super::catalog::Catalog;
 use super::schema::Schema;
-use crate::redact::toml_text::{LiteralSecret, redact_toml};
+use crate::secrets::redact::toml_text::{LiteralSecret, redact_toml};
 
 impl LiteralSecret {
     pub(super) fn help(&self, schema: &Schema) -> String {

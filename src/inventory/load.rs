@@ -6,9 +6,9 @@ use std::path::Path;
 use super::catalog::Catalog;
 use super::document;
 use super::file::Inventory;
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::problem::{Problem, Problems, Severity};
-use crate::span::Source;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::problem::{Problem, Problems, Severity};
+use crate::base::span::Source;
 
 /// Reads an inventory that may have errors. Returns the readable part, which holds the warnings, and all
 /// errors.

@@ -3,7 +3,7 @@
 use super::condition::Tables as Variables;
 use super::declaration::Declaration;
 use super::tables::Tables;
-use crate::problem::Problem;
+use crate::base::problem::Problem;
 
 /// Returns the name and the reservation in MiB of each enabled component that declares one.
 pub(crate) fn reservations(tables: &Tables) -> Vec<(&'static str, u64)> {

@@ -3,7 +3,7 @@
 //! The main types are [`Inventory`], a parsed file with the span of every value; [`Tables`], its values
 //! with defaults filled in; and [`Host`], one node with its roles. The [`Catalog`] holds the [`Schema`]
 //! of all keys. Built-in tables are declared in Rust with the `table!` macro: the general ones here, and
-//! those of a product in `component::NAME::config`. `registry::tables` lists them. Other components
+//! those of a product in `product`. `product::tables` lists them. Other components
 //! declare their tables in playbooks (see [`Declaration`]).
 //!
 //! Loading starts in `load` and is driven by `document`. The bytes are decoded, literal secrets are
@@ -64,6 +64,9 @@ pub(crate) mod tables;
 pub(crate) mod time_count;
 pub(crate) mod value;
 mod virtual_router;
+pub mod alias;
+pub mod origin;
+pub mod product;
 
 pub use base_file::base_file_of;
 pub use catalog::Catalog;
@@ -91,7 +94,7 @@ pub use quorum::{HostVotes, Loss, Votes};
 pub use schema::Schema;
 pub use secret_reference::SecretReference;
 pub use suggest::nearest;
-pub use syntax::deserialize::{PLAYBOOK_START, deserialization_problem};
+pub use syntax::deserialize::{PLAYBOOK_START, deserialization_problem, deserialization_problem_at};
 pub use syntax::document;
 pub use syntax::encoding::{ExpectedFile, decode, language};
 pub use tables::Tables;
@@ -101,9 +104,9 @@ pub use value::address::{AddressRange, Cidr};
 pub use value::choice::{Period, Scalar};
 pub use value::date::Date;
 pub use value::major::Major;
-pub use value::text::{Bucket, Endpoint, Image, Quantity, Region, Url};
 pub use value::text::{
-    Calendar, Cron, DnsName, Email, HostOrTag, HostPath, Interface, K3sRelease, LocalPath, Name,
-    PostgresName, Recipient, Release, RoleChange, SecretName, Size, Text, TimeZone, User, Word,
+    Bucket, Calendar, Cron, DnsName, Email, Endpoint, HostOrTag, HostPath, Image, Interface, K3sRelease,
+    LocalPath, Name, PostgresName, Quantity, Recipient, Region, Release, RoleChange, SecretName, Size, Text,
+    TimeZone, Url, User, Word,
 };
 pub use virtual_router::VirtualRouter;

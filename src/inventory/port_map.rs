@@ -1,7 +1,7 @@
-//! The types that describe a listening port and its allowed clients. `registry::port_map` lists the
+//! The types that describe a listening port and its allowed clients. `product::port_map` lists the
 //! built-in ports, and playbooks declare the others.
 
-use crate::registry::tables::BuiltIn;
+use crate::inventory::product::tables::BuiltIn;
 
 /// A group of clients that may connect to a port from outside its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

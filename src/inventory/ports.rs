@@ -11,7 +11,8 @@ use super::host::Host;
 use super::port_map::{AllowedClients, Number, PortRule, member_port};
 use super::tables::Tables;
 use super::value::address::Cidr;
-use crate::registry::config::{DockerApp, region_sources};
+use crate::inventory::product::app::DockerApp;
+use crate::inventory::product::dr::region_sources;
 
 /// A port on which a service of a node listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

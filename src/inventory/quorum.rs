@@ -4,7 +4,7 @@
 use serde::Serialize;
 
 use super::host::Host;
-use crate::quorum::{majority, margin, would_removal_increase_margin};
+use crate::base::quorum::{majority, margin, would_removal_increase_margin};
 
 /// The votes of one node. Raft has no weights, so each vote is a separate member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::problem::{MAX_PROBLEMS, Problem};
-use crate::span::Source;
+use crate::base::problem::{MAX_PROBLEMS, Problem};
+use crate::base::span::Source;
 
 use super::schema::{self, Schema};
 use super::value::invalid::InvalidValue;

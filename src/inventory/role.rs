@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use super::value::text::Name;
 use super::virtual_router::VirtualRouter;
-use crate::registry::tables::BuiltIn;
+use crate::inventory::product::tables::BuiltIn;
 
 /// The role that installs TLS certificates. It is enabled automatically if another enabled component needs
 /// it.

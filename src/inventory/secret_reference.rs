@@ -3,10 +3,9 @@
 use serde_json::Value;
 
 use super::file::Inventory;
-use crate::registry::config::Certificate;
-use crate::registry::config::DockerApp;
-use crate::registry::config::PostgresUser;
-use crate::registry::config::default_password_name;
+use crate::inventory::product::app::DockerApp;
+use crate::inventory::product::ingress::Certificate;
+use crate::inventory::product::postgres::objects::{PostgresUser, default_password_name};
 
 /// A `secret://name` reference.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,8 +5,7 @@ use toml::de::DeValue;
 
 use super::fields::Fields;
 use super::key::Key;
-use super::reader::Node;
-use super::reader::Reader;
+use super::reader::{Node, Reader};
 use super::value::Value;
 
 pub(crate) trait Table: Value {
@@ -119,7 +118,9 @@ macro_rules! required {
     };
 }
 
-pub(crate) use {default, required, table};
+pub(crate) use default;
+pub(crate) use required;
+pub(crate) use table;
 
 /// Returns the default of an optional table. Its required keys apply only if the table is present.
 pub(crate) fn optional<T: Value>() -> T {

@@ -15,8 +15,8 @@ use super::port_map::{Number, PortRule};
 use super::reader::Reader;
 use super::table::Table as _;
 use super::value::address::Cidr;
-use crate::registry::defaults::{admit_containers, container_network, resolve};
-use crate::registry::tables::{BuiltIn, distinctive_setting};
+use crate::inventory::product::defaults::{admit_containers, container_network, resolve};
+use crate::inventory::product::tables::{BuiltIn, distinctive_setting};
 
 /// All tables of an inventory. Dereferences to the built-in tables, as in `tables.postgres.port`.
 #[derive(Debug, Clone, Serialize)]

@@ -8,7 +8,7 @@ use toml::de::DeValue;
 use super::reader::{Node, Reader};
 use super::value::Value;
 use super::value::invalid::InvalidValue;
-use crate::duration::{self, Unit};
+use crate::base::duration::{self, Unit};
 
 /// A phrase that occurs in the description of every type in this module. Other code searches for the phrase
 /// to recognise these types.

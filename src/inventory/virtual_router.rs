@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-use crate::registry::tables::BuiltIn;
+use crate::inventory::product::tables::BuiltIn;
 
 /// A VRRP virtual router: one VIP that a group of nodes shares.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -5,13 +5,13 @@ use data_encoding::HEXLOWER;
 
 use super::lint::lint_content;
 use super::observed::ObservedState;
-use crate::expand::Resource;
+use crate::base::problem::Problems;
 use crate::facts::Facts;
-use crate::graph::Graph;
+use crate::plan::graph::Graph;
 use crate::playbook::Once;
-use crate::problem::Problems;
-use crate::render::Renderer;
-use crate::resource::{
+use crate::playbook::expand::Resource;
+use crate::playbook::render::Renderer;
+use crate::playbook::resource::{
     ActualState, Change, FieldChange, Fields, Kind, ResolveError, Unit, parse_pending_action,
     parse_pending_reason,
 };

@@ -2,8 +2,8 @@
 //! has not been applied (pending).
 
 use super::Assessment;
-use crate::ledger::Ledger;
-use crate::resource::{Change, FieldChange, Fields, Kind, LIVE_FIELDS, Unit, is_sensitive_field};
+use crate::plan::ledger::Ledger;
+use crate::playbook::resource::{Change, FieldChange, Fields, Kind, LIVE_FIELDS, Unit, is_sensitive_field};
 
 /// The reason given for a resource that has never been applied to its host.
 pub const FIRST_APPLY_REASON: &str = "not applied here yet";
@@ -111,12 +111,11 @@ pub fn change_reason(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::View;
-    use crate::facts::{Fact, Facts, PathFact, PathType};
-    use crate::pki::{CertificateAuthority, LeafSpec, parse_certificate};
+    use crate::facts::{Fact, Facts, PathFact, PathType, View};
     use crate::plan::{DriftVerdict, drift_verdict};
-    use crate::resource::{ActualState, Certificate};
+    use crate::playbook::resource::{ActualState, Certificate};
     use crate::secrets::Secrets;
+    use crate::secrets::pki::{CertificateAuthority, LeafSpec, parse_certificate};
 
     const NOW: u64 = 1_790_000_000;
     const ID: &str = "n1/certificate:/c.crt";

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::{Assessment, Plan, member_removal, package_updates};
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::group::{Formation, GroupId};
-use crate::registry::planning::RESTART_PREDICTOR;
-use crate::resource::{Change, Kind, parse_pending_action};
+use crate::plan::RESTART_PREDICTOR;
+use crate::playbook::expand::Resource;
+use crate::playbook::group::{Formation, GroupId};
+use crate::playbook::resource::{Change, Kind, parse_pending_action};
 
 /// Returns sentences that describe the plan's effects, such as groups that are formed, restarted or
 /// lose members, package updates, and reloads.

@@ -7,7 +7,7 @@ use petgraph::graph::NodeIndex;
 
 use super::{Assessment, Plan, Planner, Selection, describe_effects};
 use crate::facts::View;
-use crate::graph::GraphNode;
+use crate::plan::graph::GraphNode;
 
 /// Maps the resource index of each excluded change to the reason for its exclusion.
 pub type ExcludedChanges = BTreeMap<usize, String>;

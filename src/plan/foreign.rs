@@ -2,8 +2,8 @@
 //! hacluster does not manage.
 
 use crate::facts::{Fact, Facts};
-use crate::ledger::Ledger;
-use crate::resource::{Change, FieldChange, Kind};
+use crate::plan::ledger::Ledger;
+use crate::playbook::resource::{Change, FieldChange, Kind};
 
 use super::{Assessment, ForeignStatus};
 

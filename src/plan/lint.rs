@@ -3,14 +3,14 @@
 
 use std::net::IpAddr;
 
-use crate::expand::Resource;
+use crate::base::problem::{Problem, Problems};
+use crate::base::span::SourceLocation;
 use crate::facts::Facts;
-use crate::lint::{Finding, SshTarget};
-use crate::problem::{Problem, Problems};
-use crate::render::Renderer;
-use crate::resource::Kind;
+use crate::playbook::expand::Resource;
+use crate::playbook::lint::{Finding, SshTarget};
+use crate::playbook::render::Renderer;
+use crate::playbook::resource::Kind;
 use crate::secrets::Secrets;
-use crate::span::SourceLocation;
 
 /// Fails if the content of a file or manifest violates a rule of its format.
 pub(super) fn lint_content(

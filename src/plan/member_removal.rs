@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 
 use super::Plan;
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::group::{Departures, GroupId};
-use crate::resource::{Change, Kind};
+use crate::playbook::expand::Resource;
+use crate::playbook::group::{Departures, GroupId};
+use crate::playbook::resource::{Change, Kind};
 
 /// Returns one sentence for each group that loses members or is removed entirely.
 pub(super) fn describe_removals(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
@@ -53,9 +53,9 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::component::etcd::facts::EtcdRow;
+    use crate::facts::services::etcd::EtcdRow;
     use crate::plan::Assessment;
-    use crate::resource::{FieldChange, Orphan, OrphanAction};
+    use crate::playbook::resource::{FieldChange, Orphan, OrphanAction};
 
     /// Describes the removal of `orphans`, each given as its group, its host, whether other members
     /// remain, and its kind.
@@ -98,7 +98,7 @@ mod tests {
         view.services.etcd.healthy = ["node1", "node2", "nas-a", "nas-b"].map(str::to_owned).into();
         for name in ["node1", "node2", "node3", "nas"] {
             let role = if name == "node1" { "leader" } else { "replica" };
-            view.services.patroni.members.push(crate::component::patroni::facts::PatroniRow {
+            view.services.patroni.members.push(crate::facts::services::patroni::PatroniRow {
                 name: name.to_owned(),
                 role: role.to_owned(),
                 state: if name == "node1" { "running" } else { "streaming" }.to_owned(),

@@ -32,6 +32,10 @@ pub(crate) mod package_updates;
 mod verdict;
 mod walk;
 mod restart_predictor;
+pub mod graph;
+pub mod ledger;
+pub mod renames;
+pub mod prune;
 
 use std::collections::BTreeMap;
 
@@ -41,14 +45,14 @@ pub use effects::describe_effects;
 pub use exclusion::ExcludedChanges;
 pub use observed::ObservedState;
 pub use outdated_secrets::OutdatedSecrets;
-pub(crate) use restart_predictor::RestartPredictor;
+pub(crate) use restart_predictor::{RESTART_PREDICTOR, RestartPredictor};
 pub use saved::{ConfigParts, PlanInputs, PlanPermissions, SavedChange, SavedPlan, SavedPlanError};
 pub use selection::{Selection, Selector, UnmatchedPattern, matches_resource};
 pub use unreachable::{Unreachable, UnreachableKind};
 pub use verdict::{DriftVerdict, drift_verdict};
 
 use crate::facts::Needs;
-use crate::resource::Change;
+use crate::playbook::resource::Change;
 
 /// The changes that a run would make.
 #[derive(Debug, Default)]

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use super::Unreachable;
+use crate::base::format_version::NewerFormat;
 use crate::facts::{Facts, View};
-use crate::format_version::NewerFormat;
-use crate::ledger::{Ledger, LedgerHeader, VERSION};
-use crate::renames::Renames;
+use crate::plan::ledger::{Ledger, LedgerHeader, VERSION};
+use crate::plan::renames::Renames;
 
 /// The facts of all reachable hosts and the cluster view derived from them.
 #[derive(Debug, Default)]

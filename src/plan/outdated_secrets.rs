@@ -2,7 +2,7 @@
 //! the hosts.
 
 use super::ObservedState;
-use crate::ledger::LedgerHeader;
+use crate::plan::ledger::LedgerHeader;
 use crate::secrets::{Secrets, generation_number};
 
 /// The error for local secrets that are older than, or have diverged from, the secrets that a host last
@@ -66,7 +66,7 @@ mod tests {
 
     use super::*;
     use crate::facts::Facts;
-    use crate::ledger::Ledger;
+    use crate::plan::ledger::Ledger;
 
     fn observed(given: &[(&str, Option<&Secrets>)]) -> ObservedState {
         let facts = |secrets: Option<&Secrets>| {

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::{Assessment, Plan};
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::group::GroupId;
-use crate::resource::package_update::parse_updated_package;
-use crate::resource::{Change, FieldChange, Kind, Package, parse_pending_reason};
+use crate::playbook::expand::Resource;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::package_update::parse_updated_package;
+use crate::playbook::resource::{Change, FieldChange, Kind, Package, parse_pending_reason};
 
 /// Adds a pending restart to a server if one of its packages changes. `before` holds the earlier
 /// changes of the plan; only those on the same host count.

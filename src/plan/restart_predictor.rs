@@ -1,8 +1,12 @@
 //! The trait through which the planner predicts the restarts of a product.
 
 use super::{Assessment, Plan};
-use crate::expand::Resource;
+use crate::base::registry::Registry;
 use crate::facts::View;
+use crate::playbook::expand::Resource;
+
+/// The predictor for the group that serves clients.
+pub(crate) static RESTART_PREDICTOR: Registry<dyn RestartPredictor + Sync> = Registry::new();
 
 /// Predicts and describes the restarts that a plan's own changes will require.
 ///

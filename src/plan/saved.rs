@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 use super::{Assessment, Plan};
-use crate::resource::{Change, FieldChange, Fields, Unit};
+use crate::playbook::resource::{Change, FieldChange, Fields, Unit};
 use crate::secrets::Secrets;
 
 /// The version of the file format. Files with any other version are rejected.

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::expand::Resource;
+use crate::base::wildcard;
 use crate::inventory::{Host, nearest};
-use crate::wildcard;
+use crate::playbook::expand::Resource;
 
 /// The selection patterns from the command line. An empty list imposes no restriction.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::facts::{Fact, Facts};
-use crate::ledger::Ledger;
-use crate::resource::{FieldChange, Fields, Kind};
-use crate::secret::Secret;
+use crate::plan::ledger::Ledger;
+use crate::playbook::resource::{FieldChange, Fields, Kind};
 use crate::secrets::Secrets;
+use crate::secrets::secret::Secret;
 
 fn assessment(kind: Value, change: Change) -> Assessment {
     let kind: Kind = serde_json::from_value(kind).unwrap();
@@ -53,8 +53,11 @@ fn pending_restart_is_not_drift() {
         let field = FieldChange { name: name.into(), from: from.into(), to: "current".into() };
         drift_verdict(&assessment(json!({ "unit": { "name": "a" } }), Change::Update(vec![field])), None)
     };
-    assert_eq!(verdict_for(crate::resource::Unit::CONFIGURATION, "owes a restart"), DriftVerdict::InSync);
-    assert_eq!(verdict_for(crate::resource::Unit::CONFIGURATION, "gone"), DriftVerdict::Pending);
+    assert_eq!(
+        verdict_for(crate::playbook::resource::Unit::CONFIGURATION, "owes a restart"),
+        DriftVerdict::InSync
+    );
+    assert_eq!(verdict_for(crate::playbook::resource::Unit::CONFIGURATION, "gone"), DriftVerdict::Pending);
     assert_eq!(verdict_for("state", "owes a restart"), DriftVerdict::Pending);
 }
 
@@ -88,7 +91,7 @@ fn package_update_is_reported_only_if_a_version_was_installed() {
 #[test]
 fn restart_is_attributed_to_a_package_only_if_it_was_updated() {
     let check = |from: &str, expected_suffix: &str, is_unconditional: bool| {
-        let name = crate::resource::Unit::CONFIGURATION.into();
+        let name = crate::playbook::resource::Unit::CONFIGURATION.into();
         let field = FieldChange { name, from: from.into(), to: "current".into() };
         let server = assessment(json!({ "unit": { "name": "a" } }), Change::Update(vec![field]));
         assert_eq!(package_updates::restart_cause_suffix(std::iter::once(&server)), expected_suffix);

@@ -1,8 +1,8 @@
 //! Classifies assessments for `drift-check`, with or without access to the secrets.
 
 use super::{Assessment, ChangeCause, change_cause, drifted_fields};
-use crate::ledger::Ledger;
-use crate::resource::{Change, FieldChange, Unit};
+use crate::plan::ledger::Ledger;
+use crate::playbook::resource::{Change, FieldChange, Unit};
 
 /// The `drift-check` result for one assessment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +58,7 @@ fn verdict_without_secrets(assessment: &Assessment, ledger: Option<&Ledger>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resource::{Fields, File, Kind};
+    use crate::playbook::resource::{Fields, File, Kind};
 
     const ID: &str = "n1/file:/etc/a";
 

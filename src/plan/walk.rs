@@ -7,12 +7,12 @@ use arcstr::ArcStr;
 use petgraph::graph::NodeIndex;
 
 use super::{Assessment, ObservedState, Plan, Planner, describe_effects, foreign, package_updates};
-use crate::expand::Resource;
+use crate::base::problem::{Problem, Problems};
 use crate::facts::{Facts, View};
-use crate::graph::GraphNode;
-use crate::problem::{Problem, Problems};
-use crate::registry::planning::RESTART_PREDICTOR;
-use crate::resource::{Change, Kind};
+use crate::plan::RESTART_PREDICTOR;
+use crate::plan::graph::GraphNode;
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::{Change, Kind};
 
 struct PlanWalk<'a> {
     planner: &'a Planner<'a>,

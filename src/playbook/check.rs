@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use super::model::{Playbook, Step, StepKind};
-use crate::group::GroupId;
+use crate::base::problem::Problem;
 use crate::inventory::{Catalog, nearest};
-use crate::problem::Problem;
-use crate::resource::Kind;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Kind;
 
 /// The maximum number of steps in one playbook.
 const MAX_STEPS: usize = 500;
@@ -120,7 +120,7 @@ pub(super) fn check_groups(playbooks: &[Playbook]) -> Vec<Problem> {
         let name = playbook.group.filter(|group| !group.is_built_in())?.name();
         let declaring =
             playbooks.iter().filter(|other| other.group.is_some() && other.group_commands().is_some());
-        let mut known = GroupId::ALL.map(|group| group.name()).to_vec();
+        let mut known = GroupId::built_in().iter().map(|group| group.name()).collect::<Vec<_>>();
         known.extend(declaring.map(|other| other.name.as_str()));
         (!known.contains(&name)).then(|| {
             let message = format!("no group is named {name:?}");

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use crate::problem::Problem;
-use crate::span::Source;
+use crate::base::problem::Problem;
+use crate::base::span::Source;
 
 /// The code of the errors in these tables.
 pub const DATA_CODE: &str = "HAC-E340";

@@ -21,6 +21,12 @@ mod output;
 mod patch;
 mod read;
 mod step_aliases;
+mod step_tables;
+pub mod lint;
+pub mod resource;
+pub mod render;
+pub mod group;
+pub mod expand;
 
 pub use alert_effect::Effect;
 pub use dashboard::{DASHBOARD_CODE, Dashboard};
@@ -31,12 +37,12 @@ pub use output::OutputDeclaration;
 
 use std::path::Path;
 
-use crate::alias::{Aliases, Scope};
-use crate::builtin::{self, SourceFiles};
+use crate::base::builtin::{self, SourceFiles};
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::problem::{Problem, Problems};
+use crate::base::span::Source;
+use crate::inventory::alias::{Aliases, Scope};
 use crate::inventory::decode;
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::problem::{Problem, Problems};
-use crate::span::Source;
 
 /// Returns the text of every playbook and patch, and the errors of unreadable files.
 ///

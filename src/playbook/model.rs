@@ -11,13 +11,13 @@ use toml::Spanned;
 use super::data::DataDeclaration;
 use super::monitoring::Monitoring;
 use super::output::OutputDeclaration;
-use crate::alias::{Aliases, Scope};
+use crate::base::shared::Shared;
+use crate::base::span::{Source, SourceLocation};
 use crate::facts::group_member::GroupCommands;
-use crate::group::GroupId;
-use crate::release::{RELEASES, SystemSet};
-use crate::resource::Kind;
-use crate::shared::Shared;
-use crate::span::{Source, SourceLocation};
+use crate::facts::release::{RELEASES, SystemSet};
+use crate::inventory::alias::{Aliases, Scope};
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Kind;
 
 /// The steps of one component.
 #[derive(Debug, Clone)]

@@ -7,9 +7,9 @@ use toml::Spanned;
 
 use super::alert_effect::Effect;
 use super::dashboard::Dashboard;
-use crate::duration;
-use crate::problem::Problem;
-use crate::span::Source;
+use crate::base::duration;
+use crate::base::problem::Problem;
+use crate::base::span::Source;
 
 /// The code of all errors in these tables.
 pub const MONITORING_CODE: &str = "HAC-E230";

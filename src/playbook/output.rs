@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use toml::Spanned;
 
-use crate::span::{Source, SourceLocation};
+use crate::base::span::{Source, SourceLocation};
 
 /// An output whose templates and expressions are not evaluated yet.
 #[derive(Debug, Clone)]

@@ -4,7 +4,6 @@ use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use serde::Deserialize;
-use serde::de::IntoDeserializer;
 use toml::Spanned;
 use toml::de::DeTable;
 
@@ -12,11 +11,11 @@ use super::check::check_steps;
 use super::model::{Body, Playbook, ReadBody, Step};
 use super::output::RawOutput;
 use super::read::{RawStep, read_step};
-use crate::alias::{Aliases, Scope, upgrade_playbook};
-use crate::inventory::deserialization_problem;
+use super::step_tables::{ComponentResources, deserialize_with_steps};
+use crate::base::problem::{Problem, Problems};
+use crate::base::span::{Source, SourceLocation};
+use crate::inventory::alias::{Aliases, Scope, upgrade_playbook};
 use crate::inventory::{document, nearest};
-use crate::problem::{Problem, Problems};
-use crate::span::{Source, SourceLocation};
 
 const CODE: &str = "HAC-E150";
 
@@ -49,8 +48,7 @@ pub(super) fn is_patch(source: &Source) -> bool {
 pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<(), Problems> {
     let mut document = document(source, &["step", "replace", "output"])?;
     Problems::check(upgrade_playbook(document.get_mut(), source, Aliases::built_in()).errors)?;
-    let document = Document::deserialize(document.into_deserializer())
-        .map_err(|error| deserialization_problem(source, &error))?;
+    let (document, resources) = deserialize_with_steps::<Document>(document, &["step", "replace"], source)?;
     let target = &document.patch.playbook;
     let Some(index) = playbooks.iter().position(|playbook| playbook.name == *target.get_ref()) else {
         let message = format!("cannot patch {:?}: no playbook has that name", target.get_ref());
@@ -59,13 +57,13 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
     };
     let playbook = &mut playbooks[index];
     let mut editor = Editor { playbook, source, steps: playbook.steps().to_vec(), problems: Vec::new() };
-    for replacement in editor.read_steps(document.replace) {
+    for replacement in editor.read_steps(document.replace, &resources) {
         editor.replace(replacement);
     }
     for name in &document.patch.disable {
         editor.disable(name);
     }
-    for added in editor.read_steps(document.step) {
+    for added in editor.read_steps(document.step, &resources) {
         editor.add(added);
     }
     let Editor { steps, problems, .. } = editor;
@@ -96,8 +94,9 @@ struct Editor<'a> {
 }
 
 impl Editor<'_> {
-    fn read_steps(&mut self, raw: Vec<Spanned<RawStep>>) -> Vec<Step> {
-        let read = raw.into_iter().map(|raw| read_step(raw, self.playbook.each.is_some(), self.source));
+    fn read_steps(&mut self, raw: Vec<Spanned<RawStep>>, resources: &ComponentResources) -> Vec<Step> {
+        let read =
+            raw.into_iter().map(|raw| read_step(raw, resources, self.playbook.each.is_some(), self.source));
         let mut steps: Vec<Step> =
             read.filter_map(|step| step.map_err(|problem| self.problems.push(problem)).ok()).collect();
         for step in &mut steps {

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use arcstr::ArcStr;
 use serde::Deserialize;
-use serde::de::{IgnoredAny, IntoDeserializer};
+use serde::de::IgnoredAny;
 use toml::Spanned;
 
 use super::check::check_steps;
@@ -16,16 +16,15 @@ use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody
 use super::monitoring::{Alert, Monitoring, Target};
 use super::output::RawOutput;
 use super::step_aliases;
+use super::step_tables::{ComponentResources, deserialize_with_steps};
+use crate::base::problem::{Problem, Problems};
+use crate::base::shared::Shared;
+use crate::base::span::{Source, SourceLocation};
 use crate::facts::group_member::GroupCommands;
-use crate::group::GroupId;
-use crate::inventory::deserialization_problem;
+use crate::facts::release::RELEASES;
 use crate::inventory::{ExpectedFile, PLAYBOOK_START, document, language};
-use crate::problem::{Problem, Problems};
-use crate::registry::kinds::each_kind;
-use crate::release::RELEASES;
-use crate::resource::Kind;
-use crate::shared::Shared;
-use crate::span::{Source, SourceLocation};
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::{Kind, each_kind};
 
 type Text = Spanned<String>;
 
@@ -110,8 +109,8 @@ struct Header {
     _based_on: Option<String>,
 }
 
-/// Defines `RawStep` with one optional field per kind, of which exactly one must be set. An enum with
-/// serde's `flatten` or `tag` would lose the spans.
+/// Defines `RawStep` with one optional field per generic kind. An enum with serde's
+/// `flatten` or `tag` would lose the spans.
 macro_rules! raw_step {
     ($($word:ident $kind:ident: $type:ty,)*) => {
         #[derive(Deserialize)]
@@ -183,12 +182,11 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
     }
     let mut document = document(source, REPEATED_TABLES)?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
-    let document = Document::deserialize(document.into_deserializer())
-        .map_err(|error| deserialization_problem(source, &error))?;
+    let (document, resources) = deserialize_with_steps::<Document>(document, &["step"], source)?;
     let (mut steps, mut problems) = (Vec::new(), Vec::new());
     let playbook_has_each = document.playbook.get_ref().each.is_some();
     for raw in document.step {
-        match read_step(raw, playbook_has_each, source) {
+        match read_step(raw, &resources, playbook_has_each, source) {
             Ok(step) => steps.push(step),
             Err(problem) => problems.push(problem),
         }
@@ -236,12 +234,18 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
 /// Validates a step and applies its defaults.
 pub(super) fn read_step(
     raw: Spanned<RawStep>,
+    resources: &ComponentResources,
     playbook_has_each: bool,
     source: &Arc<Source>,
 ) -> Result<Step, Problem> {
     let span = raw.span();
     let mut raw = raw.into_inner();
-    let kind = take_kind(&mut raw, &|code, message| Problem::error(source, code, span.clone(), message))?;
+    let mut kinds = raw.kinds();
+    kinds.extend(
+        resources.iter().filter(|(step, _)| *step == span).map(|(_, kind)| StepKind::One(kind.clone())),
+    );
+    let kind =
+        only_kind(kinds, &raw.name, &|code, message| Problem::error(source, code, span.clone(), message))?;
     let is_package = matches!(kind, StepKind::Packages(_));
     let phase = match (&kind, raw.phase) {
         (StepKind::Packages(_), Phase::Configure) => Phase::Packages,
@@ -268,17 +272,16 @@ pub(super) fn read_step(
     })
 }
 
-/// Takes the step's only kind out of `raw`. `problem` builds an error from a code and a message.
-fn take_kind(
-    raw: &mut RawStep,
+/// Returns the only kind of the step `name`. `problem` builds an error from a code and a message.
+fn only_kind(
+    mut kinds: Vec<StepKind>,
+    name: &str,
     problem: &dyn Fn(&'static str, String) -> Problem,
 ) -> Result<StepKind, Problem> {
-    let mut kinds = raw.kinds();
-    let name = &raw.name;
     if kinds.len() != 1 {
         let message = format!("step {name:?} must have exactly one resource, but has {}", kinds.len());
         return Err(
-            problem("HAC-E083", message).help(format!("set exactly one of: {}", Kind::WORDS.join(", ")))
+            problem("HAC-E083", message).help(format!("set exactly one of: {}", Kind::words().join(", ")))
         );
     }
     let kind = kinds.remove(0);

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use toml::de::DeTable;
 
-use crate::alias::{Aliases, Scope, declared_aliases, upgrade_playbook};
-use crate::problem::{Problem, Problems};
-use crate::span::Source;
+use crate::base::problem::{Problem, Problems};
+use crate::base::span::Source;
+use crate::inventory::alias::{Aliases, Scope, declared_aliases, upgrade_playbook};
 
 /// Replaces the deprecated names in a parsed playbook, and returns the aliases that the playbook declares.
 pub(super) fn translate(document: &mut DeTable<'_>, source: &Arc<Source>) -> Result<Aliases, Problems> {

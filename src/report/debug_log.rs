@@ -12,9 +12,8 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 
 use super::sanitize::sanitize_line;
-use crate::redact::SecretMask;
-use crate::redact::redact_text;
 use crate::secrets::Secrets;
+use crate::secrets::redact::{SecretMask, redact_text};
 
 /// The redaction patterns for all secrets that this process has loaded or generated.
 static MASKS: Mutex<Vec<SecretMask>> = Mutex::new(Vec::new());

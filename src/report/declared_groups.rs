@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::section::{LineSeverity, StatusContext, StatusSection};
-use crate::group::GroupId;
+use crate::playbook::group::GroupId;
 
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let (mut section, mut values, view) = (StatusSection::default(), Vec::new(), cluster.view);

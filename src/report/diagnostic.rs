@@ -8,7 +8,7 @@ use textwrap::{WordSeparator, WordSplitter};
 use super::sanitize::sanitize_line;
 use super::snippet::Snippets;
 use super::ui::OutputStyle;
-use crate::problem::{Problem, Severity};
+use crate::base::problem::{Problem, Severity};
 
 const MAX_WIDTH: usize = 100;
 /// The minimum width of an error report. A narrower report would leave no space for the source line.

@@ -9,7 +9,7 @@ use super::layout::{BOX_SIZE, DiagramLayout, Point, compute_layout};
 use super::markup::render_markup;
 use super::sanitize::sanitize_line;
 use super::text::pluralize;
-use crate::graph::ComponentSummary;
+use crate::plan::graph::ComponentSummary;
 
 /// The light and dark styles of the boxes. A page that embeds the diagram must include them.
 pub(super) const STYLE: &str = include_str!("markup/picture.css");

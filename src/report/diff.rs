@@ -11,8 +11,8 @@ use super::key_diff::diff_by_key;
 use super::sanitize::sanitize_text;
 use super::text::pluralize;
 use crate::facts::MAX_DISPLAY_BYTES;
-use crate::postgres_settings;
-use crate::redact::is_secret_name;
+use crate::inventory::product::postgres_settings;
+use crate::secrets::redact::is_secret_name;
 
 /// The maximum number of lines that are displayed for one diff or new file.
 const MAX_DIFF_LINES: usize = 120;

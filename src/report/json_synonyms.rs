@@ -180,10 +180,10 @@ fn parsed_json(text: &Value) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::{Failure, Reason};
     use crate::exec::{Event, Outcome};
     use crate::facts::Health;
     use crate::plan::UnreachableKind;
+    use crate::report::error::{Failure, Reason};
     use crate::report::plan::tagged_json;
     use crate::report::status::{ClusterStatus, HostStatus};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use console::measure_text_width as width_of;
 
-use crate::lint::Config;
+use crate::playbook::lint::Config;
 
 /// The maximum width of a `name: old -> new` line. A longer change is printed on two lines.
 const MAX_LINE_WIDTH: usize = 80;

@@ -57,6 +57,7 @@ pub(crate) mod task_progress;
 mod tty;
 pub mod topology;
 pub mod ui;
+pub mod error;
 
 use std::sync::Arc;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use console::Term;
 
-use crate::secret::Secret;
+use crate::secrets::secret::Secret;
 
 /// Reads a passphrase from the terminal without echo, or returns `None` if there is no terminal.
 pub fn prompt_for_passphrase(path: &Path, is_retry: bool) -> io::Result<Option<Secret>> {

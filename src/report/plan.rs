@@ -4,9 +4,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::domain_loss::DomainLoss;
-use crate::graph::ComponentSummary;
+use crate::plan::graph::ComponentSummary;
 use crate::plan::{FIRST_APPLY_REASON, UnreachableKind};
-use crate::resource::FieldChange;
+use crate::playbook::resource::FieldChange;
 
 /// The kind of action that a plan performs on one resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]

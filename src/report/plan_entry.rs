@@ -5,7 +5,7 @@ use super::sanitize::{sanitize_line, sanitize_text};
 use super::stored_terms::{display_field_name, display_field_value};
 use super::text::{pluralize, push_line};
 use super::ui::OutputStyle;
-use crate::resource::{EFFECTIVE_SETTINGS_FIELD, FieldChange, describe_differences};
+use crate::playbook::resource::{EFFECTIVE_SETTINGS_FIELD, FieldChange, describe_differences};
 
 /// The placeholder for the host name in an entry that covers several hosts.
 pub(super) const HOST_PLACEHOLDER: &str = "<node>";

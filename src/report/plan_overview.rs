@@ -6,7 +6,7 @@ use super::plan_entry::{action_symbol, replace_host_name};
 use super::sanitize::sanitize_line;
 use super::table::format_table;
 use super::ui::OutputStyle;
-use crate::resource::parse_pending_action;
+use crate::playbook::resource::parse_pending_action;
 
 /// The maximum number of changes that a row lists by name. More changes are only counted.
 const MAX_NAMED_CHANGES: usize = 2;

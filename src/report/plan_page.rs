@@ -9,7 +9,7 @@ use super::plan::{ActionKind, PlanReport, PlannedAction};
 use super::plan_entry::{HOST_PLACEHOLDER, PlanEntry, action_phrase, action_symbol};
 use super::text::pluralize;
 use super::ui::OutputStyle;
-use crate::graph::ComponentSummary;
+use crate::plan::graph::ComponentSummary;
 
 const PAGE: &str = include_str!("markup/plan.html");
 const STYLE: &str = concat!(

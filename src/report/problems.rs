@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use super::diagnostic::render_problem;
 use super::sanitize::sanitize_text;
 use super::ui::OutputStyle;
+use crate::base::problem::{self, Problem};
+use crate::base::span::{Source, SourceLocation};
 use crate::inventory::redacted;
-use crate::problem::{self, Problem};
-use crate::span::{Source, SourceLocation};
 
 /// The maximum number of problems that are displayed at once.
 const MAX_SHOWN_PROBLEMS: usize = 20;

@@ -8,8 +8,8 @@ use miette::{LabeledSpan, MietteError, MietteSpanContents, SourceCode, SourceSpa
 
 use super::excerpt::excerpt_line;
 use super::sanitize::{sanitize_line, sanitize_preserving_offsets};
-use crate::problem::Problem;
-use crate::span::Source;
+use crate::base::problem::Problem;
+use crate::base::span::Source;
 
 /// The width of miette's left margin without the line number, plus one column for a mark at the end of the
 /// line.

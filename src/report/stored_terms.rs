@@ -1,7 +1,7 @@
 //! Translates older terms for display. Ledgers, saved plans and JSON fields keep the older terms for
 //! compatibility.
 
-use crate::resource::{EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD};
+use crate::playbook::resource::{EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD};
 
 /// The prefix with which stored data marks a pending restart or reload.
 const PENDING_PREFIX: &str = "owes a ";

@@ -167,8 +167,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::component::patroni::facts::PatroniRow;
     use crate::facts::View;
+    use crate::facts::services::patroni::PatroniRow;
 
     /// A fake terminal with 80 columns that records everything written to it.
     #[derive(Debug, Clone, Default)]
@@ -225,7 +225,7 @@ mod tests {
             view.services.patroni.statuses.insert(name.clone(), status);
             view.services.patroni.members.push(PatroniRow { name, state, ..PatroniRow::default() });
         }
-        let seen = crate::group::GroupId::PATRONI.describe_members(&view);
+        let seen = crate::playbook::group::GroupId::PATRONI.describe_members(&view);
         let screen = FakeTerminal::default();
         let multi = MultiProgress::with_draw_target(ProgressDrawTarget::term_like(Box::new(screen.clone())));
         let tty =

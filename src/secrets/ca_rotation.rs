@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Secrets;
-use crate::pki::CertificateAuthority;
+use crate::secrets::pki::CertificateAuthority;
 
 /// The stage of a CA rotation that the next `apply` rolls out. The stage advances only after an
 /// `apply` has completed on every host.
@@ -113,7 +113,7 @@ impl Secrets {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pki::{LeafSpec, parse_certificate};
+    use crate::secrets::pki::{LeafSpec, parse_certificate};
 
     const NOW: u64 = 1_790_000_000;
 

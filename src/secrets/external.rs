@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::{Secrets, program, vault};
-use crate::secret::Secret;
+use crate::secrets::secret::Secret;
 
 /// The time limit of a program, which includes the time that the user needs to unlock a password manager.
 const PROGRAM_TIMEOUT: Duration = Duration::from_mins(2);

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{CaRotation, CaRotationStage, Secrets};
-use crate::pki::CertificateAuthority;
-use crate::secret::Secret;
-use crate::{format_version, plain_file};
+use crate::base::{format_version, plain_file};
+use crate::secrets::pki::CertificateAuthority;
+use crate::secrets::secret::Secret;
 
 const FILE_HEADER: &str = "# The cluster's secrets. Keep this file safe and out of git: without it, no node\n\
     # can be added or rebuilt. Keep its mode at 0600, and change it with `hacluster secrets`.\n";

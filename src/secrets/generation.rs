@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::{BUILTIN_SECRETS, Secrets, file_format, generate_values};
-use crate::scram::hmac_hex;
-use crate::secret::Secret;
+use crate::secrets::scram::hmac_hex;
+use crate::secrets::secret::Secret;
 
 /// The number of previous values that are kept per secret. This limits how often a secret may change between
 /// two applies.
@@ -116,7 +116,7 @@ pub fn generation_number(generation: Option<&str>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pki::CertificateAuthority;
+    use crate::secrets::pki::CertificateAuthority;
 
     const NOW: u64 = 1_790_000_000;
 

@@ -20,6 +20,12 @@ mod file_format;
 mod recovery;
 mod store;
 mod ca_rotation;
+pub mod secret;
+pub mod scram;
+pub mod derived_secret;
+pub mod redact;
+pub mod age;
+pub mod pki;
 
 use std::collections::BTreeMap;
 
@@ -31,11 +37,11 @@ pub use generation::generation_number;
 pub use recovery::Salvage;
 pub use store::{DecryptionPaths, SecretsFileForm, SecretsStore};
 
-use crate::age::AgeError;
-use crate::format_version::{NewerFormat, UPGRADE_HINT};
-use crate::pki::{CertificateAuthority, PkiError};
-use crate::redact::SecretMask;
-use crate::secret::Secret;
+use crate::base::format_version::{NewerFormat, UPGRADE_HINT};
+use crate::secrets::age::AgeError;
+use crate::secrets::pki::{CertificateAuthority, PkiError};
+use crate::secrets::redact::SecretMask;
+use crate::secrets::secret::Secret;
 
 /// The built-in secrets, which are generated when the file is created.
 pub const BUILTIN_SECRETS: [&str; 6] = [

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use zeroize::Zeroizing;
 
-use crate::plain_file::MAX_FILE_BYTES;
-use crate::redact::redact_text;
-use crate::secret::Secret;
+use crate::base::plain_file::MAX_FILE_BYTES;
+use crate::secrets::redact::redact_text;
+use crate::secrets::secret::Secret;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The time to wait for the end of standard error, which an agent that the program started may keep open.

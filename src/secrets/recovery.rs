@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{BUILTIN_SECRETS, CaRotation, CaRotationStage, Secrets, SecretsError, generate_values};
-use crate::pki::{CertificateAuthority, split_bundle};
-use crate::secret::Secret;
+use crate::secrets::pki::{CertificateAuthority, split_bundle};
+use crate::secrets::secret::Secret;
 
 /// The part of a lost secrets file that was read back from the hosts.
 #[derive(Debug, Default)]

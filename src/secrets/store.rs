@@ -7,11 +7,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::{Secrets, SecretsError, file_format};
-use crate::age::{self, AgeError, Identity, PassphrasePrompt};
-use crate::format_version::NewerFormat;
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::replace::{create_untracked_directory, parent_dir, replace_file};
-use crate::secret::Secret;
+use crate::base::format_version::NewerFormat;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::replace::{create_untracked_directory, parent_dir, replace_file};
+use crate::secrets::age::{self, AgeError, Identity, PassphrasePrompt};
+use crate::secrets::secret::Secret;
 
 /// The locations of the keys that decrypt the secrets file.
 #[derive(Debug, Clone, Default)]

@@ -9,8 +9,8 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::program;
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::secret::Secret;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::secrets::secret::Secret;
 
 /// The time limit of one request in seconds.
 const REQUEST_SECONDS: u64 = 30;

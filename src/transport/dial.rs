@@ -13,14 +13,13 @@ use russh::client::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::auth;
 use super::error::{TransportError, unreachable_error};
 use super::handshake::{self, HostKeyGuard};
 use super::notes::ConnectionNotes;
 use super::pipe::BoxedStream;
-use super::proxy_command;
 use super::socket::{LowLatencySocket, TCP_CONNECT_TIMEOUT};
 use super::target::SshTarget;
+use super::{auth, proxy_command};
 
 /// A connection to a jump host, which lives as long as its [`Dialer`].
 struct JumpConnection {

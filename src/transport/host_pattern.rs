@@ -4,7 +4,7 @@ use data_encoding::BASE64;
 use hmac::{Hmac, KeyInit, Mac};
 use sha1::Sha1;
 
-use crate::wildcard;
+use crate::base::wildcard;
 
 /// Returns whether `field` matches any of a host's `names`.
 ///

@@ -10,8 +10,8 @@ use russh::keys::{self, Certificate, PrivateKey, PublicKey};
 
 use super::certificate;
 use super::sudo_password::SudoPassword;
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::secret::Secret;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::secrets::secret::Secret;
 
 /// All credentials that are available for logging in.
 #[derive(Debug, Clone, Default)]

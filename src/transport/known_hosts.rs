@@ -4,16 +4,14 @@
 //! different type than the pinned key. Here that key counts as changed, because an attacker could
 //! otherwise bypass the pin by offering another type.
 
-use std::fmt;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fmt, io};
 
 use russh::keys::ssh_key::public::KeyData;
 use russh::keys::{Certificate, PublicKey, parse_public_key_base64};
 
-use super::certificate;
-use super::host_pattern;
-use crate::plain_file;
+use super::{certificate, host_pattern};
+use crate::base::plain_file;
 
 /// The maximum size of a known-hosts file. A line takes about 100 bytes.
 const MAX_FILE_BYTES: u64 = 16 * 1024 * 1024;

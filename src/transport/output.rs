@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::redact::redact_text;
+use crate::secrets::redact::redact_text;
 
 use super::bootstrap::READY;
 use super::error::TransportError;

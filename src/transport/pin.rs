@@ -14,8 +14,8 @@ use super::host_pattern;
 use super::known_hosts::KnownHostName;
 use super::offered_key::OfferedKey;
 use super::target::SshTarget;
-use crate::plain_file::without_bom;
-use crate::replace::{parent_dir, replace_file, resolve_symlinks};
+use crate::base::plain_file::without_bom;
+use crate::base::replace::{parent_dir, replace_file, resolve_symlinks};
 
 /// The length in bytes of the salt of a hashed name, as in ssh.
 const SALT_LEN: usize = 20;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::secret::Secret;
+use crate::secrets::secret::Secret;
 
 /// A sudo password. Clones share the record of the hosts that rejected it.
 #[derive(Debug, Clone)]

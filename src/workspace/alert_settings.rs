@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
+use crate::base::problem::Problem;
 use crate::inventory::{Inventory, nearest};
 use crate::playbook::{Alert, Playbook};
-use crate::problem::Problem;
 
 const CODE: &str = "HAC-E231";
 

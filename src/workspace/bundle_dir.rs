@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use crate::expand::Resource;
-use crate::resource::Kind;
+use crate::playbook::expand::Resource;
 
 /// The name of the bundle directory, which `apply` looks for next to the inventory.
 pub(crate) const BUNDLE_DIR: &str = "bundle";
@@ -15,9 +14,7 @@ pub(crate) fn attach_bundled_images(resources: &mut [Resource], inventory: &Path
     let entries = fs::read_dir(inventory.with_file_name(BUNDLE_DIR)).into_iter().flatten().flatten();
     let file_names: BTreeSet<String> =
         entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
-    for resource in resources {
-        if let Kind::Images(images) = &mut resource.kind {
-            images.record_bundled(&file_names);
-        }
+    for resource in resources.iter_mut().filter(|_| !file_names.is_empty()) {
+        resource.kind.manage_mut().record_bundled(&file_names);
     }
 }

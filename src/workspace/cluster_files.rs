@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::lock_file::{LOCK_FILE, LockFile};
-use crate::builtin::SourceFiles;
-use crate::expand::Resource;
+use crate::base::builtin::SourceFiles;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::span::Source;
 use crate::inventory::Inventory;
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::render::Renderer;
-use crate::resource::Kind;
-use crate::span::Source;
+use crate::playbook::expand::Resource;
+use crate::playbook::render::Renderer;
+use crate::playbook::resource::Kind;
 
 /// Attaches the inventory and the user's files to each step that stores a copy of them on a host.
 pub(crate) fn attach_cluster_files(

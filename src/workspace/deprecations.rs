@@ -8,18 +8,18 @@ use std::sync::Arc;
 use toml::de::DeTable;
 
 use super::Workspace;
-use crate::alias::{
+use crate::base::problem::Problem;
+use crate::base::span::Source;
+use crate::inventory::REMOVED_VARIABLES;
+use crate::inventory::alias::{
     Aliases, Upgrade, VariableUse, deprecation_message, find_variable_uses, upgrade_playbook,
 };
-use crate::cli::SelectArgs;
-use crate::error::Failure;
-use crate::inventory::REMOVED_VARIABLES;
+use crate::plan::renames::Renames;
 use crate::plan::{Selection, matches_resource};
-use crate::problem::Problem;
-use crate::renames::Renames;
+use crate::report::error::Failure;
 use crate::report::sanitize::sanitize_text;
 use crate::report::ui::Ui;
-use crate::span::Source;
+use crate::workspace::options::SelectArgs;
 
 /// Prints one warning line, unless `--quiet` is set.
 pub(crate) fn print(ui: &Ui, line: &str) {

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use crate::base::problem::{Problem, Problems};
+use crate::base::replace::parent_dir;
 use crate::inventory::{ExternalSecret, Inventory};
-use crate::problem::{Problem, Problems};
-use crate::replace::parent_dir;
-use crate::secret::Secret;
+use crate::secrets::secret::Secret;
 use crate::secrets::{ExternalValues, SecretSource};
 
 /// The name of the external secret for `ssh.sudo`. Templates cannot read it.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value as Json;
 
 use crate::inventory::Inventory;
-use crate::ledger::flatten;
+use crate::plan::ledger::flatten;
 
 /// An inventory as a map from key paths to JSON-encoded values.
 pub(crate) type FlatInventory = BTreeMap<String, String>;

@@ -9,13 +9,13 @@ use std::net::Ipv4Addr;
 use serde_json::Value as Json;
 
 use super::{Workspace, secrets_access};
-use crate::error::Failure;
-use crate::expand::{expand, expand_stores};
-use crate::graph::Graph;
-use crate::group::GroupId;
 use crate::inventory::host::{FormerNode, Host, former_node};
-use crate::ledger::Ledger;
 use crate::plan::ObservedState;
+use crate::plan::graph::Graph;
+use crate::plan::ledger::Ledger;
+use crate::playbook::expand::{expand, expand_stores};
+use crate::playbook::group::GroupId;
+use crate::report::error::Failure;
 
 impl Workspace {
     /// Adds the node `name`. Without a ledger that lists its resources, it gets the roles of the first node.

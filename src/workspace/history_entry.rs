@@ -4,8 +4,8 @@ use std::io;
 
 use super::Workspace;
 use super::state_dir::inventory_state_dir;
-use crate::error::{Exit, Failure};
 use crate::exec::{Operation, OperationOutcome, Provenance};
+use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 
 /// The history entry of a running command. If `finish` is never called, the command is listed as

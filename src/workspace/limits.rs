@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::problem::Problem;
 use crate::exec::Parallelism;
 use crate::inventory::{Inventory, nearest};
 use crate::playbook::{DATA_BACKUP, Playbook};
-use crate::problem::Problem;
 
 /// The built-in limit on the number of hosts that are changed at once. No step refers to it.
 const HOSTS_LIMIT: &str = "hosts";

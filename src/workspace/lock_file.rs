@@ -12,13 +12,13 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use crate::expand::Resource;
-use crate::format_version::UPGRADE_HINT;
-use crate::plain_file::{self, MAX_FILE_BYTES};
-use crate::problem::Problem;
-use crate::replace::replace_file;
-use crate::resource::{Kind, is_sha256};
-use crate::span::Source;
+use crate::base::format_version::UPGRADE_HINT;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::problem::Problem;
+use crate::base::replace::replace_file;
+use crate::base::span::Source;
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::{Kind, is_sha256};
 
 pub(crate) const LOCK_FILE: &str = "cluster.lock";
 const FORMAT_VERSION: u32 = 1;

@@ -6,19 +6,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::Workspace;
-use super::{external_secrets, recovery_key};
-use crate::error::{Failure, Reason};
+use super::{Workspace, external_secrets, recovery_key};
+use crate::base::problem::{Problem, Problems};
 use crate::exec::now;
-use crate::expand::Resource;
+use crate::inventory::product::proxmox::Guest;
 use crate::inventory::{SecretReference, nearest};
-use crate::ledger::Ledger;
 use crate::plan::ObservedState;
-use crate::problem::{Problem, Problems};
-use crate::registry::config::Guest;
+use crate::plan::ledger::Ledger;
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::Kind;
 use crate::report::debug_log;
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
-use crate::resource::Kind;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsFileForm};
 
 /// Returns whether the inventory referred to `secret` when the host was last configured.

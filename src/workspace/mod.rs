@@ -16,7 +16,6 @@ pub(crate) mod history_entry;
 pub(crate) mod limits;
 pub(crate) mod lock_file;
 pub(crate) mod missing_secrets;
-pub(crate) mod node_loss_impact;
 pub(crate) mod operator_key;
 pub(crate) mod outputs;
 pub(crate) mod overrides;
@@ -25,30 +24,30 @@ pub(crate) mod recovery_key;
 pub(crate) mod secrets_access;
 pub(crate) mod state_dir;
 mod store_checks;
-pub(crate) mod tolerance_warning;
 pub(crate) mod tolerant_load;
 pub(crate) mod user_files;
 pub(crate) mod user_playbooks;
 pub(crate) mod version_pins;
+pub(crate) mod options;
+pub mod connection;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use crate::builtin::SourceFiles;
-use crate::cli::{Globals, SelectArgs};
-use crate::component::postgres::systems::SystemCompatibility;
-use crate::error::{Failure, Reason};
-use crate::expand::{Resource, Store, expand, expand_stores};
-use crate::graph::{ComponentSummary, Graph};
+use crate::base::builtin::SourceFiles;
+use crate::base::problem::{Problem, Problems};
 use crate::inventory::{self, Host, Inventory, InventoryDraft, VirtualRouter};
-use crate::plan::{ObservedState, Planner, Selection, Selector};
+use crate::plan::graph::{ComponentSummary, Graph};
+use crate::plan::{Planner, Selection, Selector};
+use crate::playbook::expand::{Resource, Store, expand, expand_stores};
+use crate::playbook::render::Renderer;
 use crate::playbook::{self, Playbook};
-use crate::problem::{Problem, Problems};
-use crate::redact::SecretMask;
-use crate::render::Renderer;
+use crate::report::error::{Failure, Reason};
+use crate::secrets::redact::SecretMask;
 use crate::secrets::{ExternalValues, Secrets, SecretsStore};
 use crate::transport::SudoPassword;
+use crate::workspace::options::{Globals, SelectArgs};
 use flatten::flatten_inventory;
 use secrets_access::{SecretsAccess, SecretsAtStart, load_secrets};
 
@@ -230,11 +229,6 @@ impl Workspace {
             renderer: &self.renderer,
             secrets: self.secrets.as_deref(),
         }
-    }
-
-    /// Returns the check of whether the operating systems of the reachable nodes are supported.
-    pub(crate) fn systems<'a>(&'a self, observed: &'a ObservedState) -> SystemCompatibility<'a> {
-        SystemCompatibility { inventory: &self.inventory, hosts: &self.hosts, facts: &observed.facts }
     }
 
     /// Returns a renderer with the same templates and different secrets.

@@ -1,9 +1,8 @@
 //! Finds the operator's default SSH key, for use as an age recipient of the secrets file.
 
-use std::env;
-use std::fs;
+use std::{env, fs};
 
-use crate::plain_file::without_bom;
+use crate::base::plain_file::without_bom;
 use crate::transport::identity::{KeyFile, read_key_file};
 
 /// Returns the user's `~/.ssh/id_ed25519.pub` in the form that `recipients` accepts.

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::Workspace;
-use crate::expand::{Output, expand_outputs};
+use crate::base::problem::{Problem, Problems};
 use crate::playbook::Playbook;
-use crate::problem::{Problem, Problems};
-use crate::render::Renderer;
+use crate::playbook::expand::{Output, expand_outputs};
+use crate::playbook::render::Renderer;
 use crate::secrets::{CA_SECRET_NAME, Secrets};
 
 /// The rendered value of an output.

@@ -3,17 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::Workspace;
 use super::preview::Preview;
-use super::secrets_access;
-use crate::builtin;
-use crate::error::Failure;
-use crate::expand::{Resource, expand};
-use crate::origin::outdated_copy_warning;
+use super::{Workspace, secrets_access};
+use crate::base::builtin;
+use crate::base::problem::{Problem, Problems};
+use crate::base::span::Source;
+use crate::inventory::origin::outdated_copy_warning;
+use crate::playbook::expand::{Resource, expand};
+use crate::playbook::resource::Kind;
 use crate::playbook::{self, Playbook};
-use crate::problem::{Problem, Problems};
-use crate::resource::Kind;
-use crate::span::Source;
+use crate::report::error::Failure;
 
 /// Returns a warning for each user's copy of a built-in file, if the built-in file has changed since the copy
 /// was made.

@@ -4,12 +4,12 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
 use super::Workspace;
-use crate::expand::Resource;
+use crate::base::problem::{MAX_PROBLEMS, Problem, Problems};
+use crate::base::span::SourceLocation;
 use crate::facts::{Facts, Hardware, HostIdentity, Interface};
 use crate::inventory::Host;
-use crate::problem::{MAX_PROBLEMS, Problem, Problems};
-use crate::render::{RenderError, Renderer};
-use crate::span::SourceLocation;
+use crate::playbook::expand::Resource;
+use crate::playbook::render::{RenderError, Renderer};
 
 const PLACEHOLDER_SECRET: &str = "placeholder0placeholder0placehol";
 

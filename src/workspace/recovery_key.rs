@@ -3,14 +3,13 @@
 //! `init` writes the key outside the inventory's directory, so that it is not committed. `plan` and
 //! `apply` warn until the file has been moved off this machine.
 
-use std::env;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{env, fs};
 
-use crate::age;
+use crate::base::replace::{create_untracked_directory, replace_file};
 use crate::inventory::Inventory;
-use crate::replace::{create_untracked_directory, replace_file};
 use crate::report::ui::Ui;
+use crate::secrets::age;
 
 /// The number of characters from the end of the public key that identify the key's file.
 const ID_LENGTH: usize = 8;

@@ -4,13 +4,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::external_secrets;
-use crate::cli::Globals;
-use crate::error::Failure;
+use crate::base::registry::Registry;
 use crate::inventory::Inventory;
-use crate::registry::config::region_files;
+use crate::inventory::product::dr::region_files;
 use crate::report::debug_log;
+use crate::report::error::Failure;
 use crate::report::passphrase::prompt_on_controlling_terminal;
 use crate::secrets::{DecryptionPaths, ExternalValues, Secrets, SecretsStore};
+use crate::workspace::options::Globals;
+
+/// Adds the fields that the components compute to the template variable `computed`.
+pub(crate) static COMPONENT_VARIABLES: Registry<AddVariables> = Registry::new();
+
+type AddVariables = dyn Fn(&Inventory, &mut serde_json::Value) + Sync;
 
 /// Whether a command reads the secrets file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,12 +49,7 @@ pub(crate) fn secrets_store(globals: &Globals, inventory: &Inventory) -> Secrets
 pub(crate) fn template_context(inventory: &Inventory, secrets: Option<&Secrets>) -> serde_json::Value {
     let mut context = inventory.context();
     context["computed"]["rotating"] = secrets.is_some_and(|secrets| secrets.after_rollout().is_some()).into();
-    if inventory.is_monitored() {
-        context["computed"]["node_loss_impact"] =
-            serde_json::json!(super::node_loss_impact::by_node(inventory));
-        context["computed"]["domain_loss_impact"] =
-            serde_json::json!(super::node_loss_impact::by_domain(inventory));
-    }
+    COMPONENT_VARIABLES(inventory, &mut context["computed"]);
     context
 }
 

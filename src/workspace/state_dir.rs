@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::base::format_version::NewerFormat;
+use crate::base::replace::{parent_dir, resolve_symlinks};
 use crate::exec::{PastRun, check_journal_formats, history};
-use crate::format_version::NewerFormat;
-use crate::replace::{parent_dir, resolve_symlinks};
-use crate::resource::sha256;
+use crate::playbook::resource::sha256;
 
 /// Returns the XDG state directory of hacluster. State belongs to the user, not to the repository.
 fn state_dir() -> PathBuf {

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::Workspace;
-use crate::expand::Store;
+use crate::base::problem::Problem;
 use crate::inventory::{Inventory, nearest};
+use crate::playbook::expand::Store;
 use crate::playbook::{CopyMethod, DATA_BACKUP};
-use crate::problem::Problem;
 
 /// Reports the paths that two stores own, and the excluded stores that do not exist.
 pub(super) fn errors(inventory: &Inventory, stores: &[Store]) -> Vec<Problem> {

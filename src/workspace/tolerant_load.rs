@@ -4,15 +4,13 @@
 //! error in such a setting stops `plan` and `apply`, but must not stop an operator during an
 //! outage. These commands skip the setting with a warning.
 
-use super::Workspace;
-use super::deprecations;
 use super::secrets_access::SecretsAccess;
-use super::user_files;
-use crate::cli::Globals;
-use crate::error::Failure;
+use super::{Workspace, deprecations, user_files};
+use crate::base::problem::{Problem, Problems, Severity};
 use crate::inventory::{self, Inventory, formerly_ignored_setting};
-use crate::problem::{Problem, Problems, Severity};
+use crate::report::error::Failure;
 use crate::report::ui::Ui;
+use crate::workspace::options::Globals;
 
 const CODE: &str = "HAC-W128";
 

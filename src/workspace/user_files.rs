@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use super::{bundle_dir, cluster_files, lock_file};
-use crate::builtin::SourceFiles;
-use crate::cli::Globals;
-use crate::error::{Failure, Reason};
-use crate::expand::Resource;
+use crate::base::builtin::SourceFiles;
+use crate::base::problem::{Problem, Problems};
 use crate::inventory::{self, Catalog, Inventory};
 use crate::playbook;
-use crate::problem::{Problem, Problems};
-use crate::render::Renderer;
+use crate::playbook::expand::Resource;
+use crate::playbook::render::Renderer;
+use crate::report::error::{Failure, Reason};
+use crate::workspace::options::Globals;
 
 /// Returns the playbook files, the catalog of inventory tables that they define, and their problems.
 pub(crate) fn read_playbooks(

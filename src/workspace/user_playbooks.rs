@@ -1,9 +1,8 @@
 //! Notes and warnings about custom playbooks: overrides, patches, and playbooks that match no node.
 
-use super::Workspace;
-use super::overrides;
+use super::{Workspace, overrides};
+use crate::base::problem::Problem;
 use crate::playbook::Playbook;
-use crate::problem::Problem;
 
 impl Workspace {
     /// Returns the warnings that the inventory does not acknowledge.

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::Workspace;
 use super::lock_file::LockFile;
-use crate::expand::Resource;
+use crate::base::problem::{Problem, Problems};
+use crate::base::span::SourceLocation;
 use crate::inventory::{Inventory, nearest};
-use crate::problem::{Problem, Problems};
-use crate::resource::Kind;
-use crate::span::SourceLocation;
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::Kind;
 
 /// Returns a problem for each entry of `packages.versions` whose package no step installs.
 pub(crate) fn unused_version_pins(inventory: &Inventory, resources: &[Resource]) -> Vec<Problem> {
@@ -104,8 +104,8 @@ pub(crate) fn lock_problems(workspace: &Workspace) -> Vec<Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::expand::expand;
-    use crate::render::Renderer;
+    use crate::playbook::expand::expand;
+    use crate::playbook::render::Renderer;
     use crate::{inventory, playbook};
 
     fn expand_with_versions(versions: &str) -> (Inventory, Vec<Resource>) {

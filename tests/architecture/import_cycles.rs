@@ -107,6 +107,17 @@ impl ModuleGraph {
     }
 }
 
+/// Returns each module with a module that it imports from, re-exports from or names in a path.
+pub(super) fn all_imports() -> Vec<(Module, Module)> {
+    let sources = ModuleGraph::new();
+    let mut imports = Vec::new();
+    for (module, code) in &sources.code {
+        let paths = use_statements(code).into_iter().map(|(path, _)| path).chain(inline_paths(code));
+        imports.extend(paths.filter_map(|path| Some((module.clone(), sources.resolve(module, &path)?.0))));
+    }
+    imports
+}
+
 fn without_comments(text: &str) -> String {
     let lines = super::non_test_code(text).lines().filter(|line| !line.trim_start().starts_with("//"));
     lines.map(|line| format!("{line}\n")).collect()

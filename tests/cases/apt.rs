@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use hacluster::resource::PRELUDE;
+use hacluster::playbook::resource::PRELUDE;
 
 const SHELLS: [&str; 2] = ["dash", "bash"];
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use hacluster::pki::{CertificateAuthority, LeafSpec, parse_certificate};
+use hacluster::secrets::pki::{CertificateAuthority, LeafSpec, parse_certificate};
 use serde::Deserialize;
 use toml::{Table, Value};
 

@@ -22,7 +22,7 @@ const SKIP_SYNC: &str = "sync() { :; }; unset -f sleep;";
 
 fn dir_with_prelude() -> tempfile::TempDir {
     let temp_dir = unit_dir("active");
-    fs::write(temp_dir.path().join("prelude"), hacluster::resource::PRELUDE).unwrap();
+    fs::write(temp_dir.path().join("prelude"), hacluster::playbook::resource::PRELUDE).unwrap();
     temp_dir
 }
 

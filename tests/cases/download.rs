@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use hacluster::base::shell::quote;
 use hacluster::facts::{Fact, Needs};
-use hacluster::shell::quote;
 
 use super::host::run_probe;
 use super::put::{SHELLS, assert_success, run};

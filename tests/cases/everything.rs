@@ -1,7 +1,7 @@
 //! A broad probe request that is shared by the probe tests and the fuzz targets.
 
-use hacluster::component::etcd::facts::EtcdEndpoint;
-use hacluster::component::patroni::facts::PatroniEndpoint;
+use hacluster::facts::services::etcd::EtcdEndpoint;
+use hacluster::facts::services::patroni::PatroniEndpoint;
 use hacluster::facts::{LanNeeds, Needs};
 
 /// Returns a probe request that covers most sections, including paths with special characters.

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write as _};
 
-use hacluster::component::k3s::facts::K3sEndpoint;
-use hacluster::component::postgres::facts::{GrantKey, GrantOn, PostgresServer};
+use hacluster::facts::services::k3s::K3sEndpoint;
+use hacluster::facts::services::postgres::{GrantKey, GrantOn, PostgresServer};
 use hacluster::facts::{Facts, LanNeeds, Needs, probe_body};
 use serde::Deserialize;
 use toml::Table;

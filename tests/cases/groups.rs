@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use hacluster::component::etcd::facts::{EtcdFact, EtcdRow};
-use hacluster::component::patroni::facts::PatroniFact;
 use hacluster::component::patroni::restart_sequence::{RestartStep, simulate_restarts};
+use hacluster::facts::services::etcd::{EtcdFact, EtcdRow};
+use hacluster::facts::services::patroni::PatroniFact;
 use hacluster::facts::{Fact, Facts, View};
-use hacluster::group::GroupId;
+use hacluster::playbook::group::GroupId;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

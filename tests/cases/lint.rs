@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use hacluster::lint::{Finding, SshTarget};
-use hacluster::registry::linters::Lint;
+use hacluster::playbook::lint::{Finding, Lint, SshTarget};
 use serde::Deserialize;
 
 use super::{Case, toml_string};

@@ -1,7 +1,7 @@
 //! Parses the `gone` table in a test case's TOML file. The table marks the resource under test as
 //! orphaned: applied earlier, but no longer declared.
 
-use hacluster::resource::{Kind, Orphan, OrphanAction};
+use hacluster::playbook::resource::{Kind, Orphan, OrphanAction};
 use serde::Deserialize;
 
 /// The action for an orphaned resource. The resource is removed unless `kept` or `forgotten` is

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use hacluster::component::etcd::facts::EtcdEndpoint;
-use hacluster::component::patroni::facts::PatroniEndpoint;
+use hacluster::facts::services::etcd::EtcdEndpoint;
+use hacluster::facts::services::patroni::PatroniEndpoint;
 use hacluster::facts::{Facts, FactsParseError, Needs};
 use toml::{Table, Value};
 

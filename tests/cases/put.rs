@@ -8,8 +8,8 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use hacluster::resource::{PRELUDE, Wait};
-use hacluster::shell::quote;
+use hacluster::base::shell::quote;
+use hacluster::playbook::resource::{PRELUDE, Wait};
 use tempfile::TempDir;
 
 pub(super) const SHELLS: [&str; 2] = ["dash", "bash"];

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use hacluster::shell::quote;
+use hacluster::base::shell::quote;
 
 use super::put::{SHELLS, assert_success, run};
 

@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use hacluster::expand::{Resource, expand};
-use hacluster::graph::{Graph, GraphNode};
+use hacluster::base::span::Source;
 use hacluster::inventory;
-use hacluster::ledger::{Ledger, flatten};
+use hacluster::plan::graph::{Graph, GraphNode};
+use hacluster::plan::ledger::{Ledger, flatten};
+use hacluster::plan::prune::{DesiredState, orphaned_resources};
+use hacluster::playbook::expand::{Resource, expand};
+use hacluster::playbook::render::Renderer;
+use hacluster::playbook::resource::{Kind, OrphanAction};
 use hacluster::playbook::{self, Playbook};
-use hacluster::prune::{DesiredState, orphaned_resources};
-use hacluster::render::Renderer;
-use hacluster::resource::{Kind, OrphanAction};
-use hacluster::span::Source;
 use serde::Deserialize;
 use toml::Table;
 

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 
+use hacluster::base::problem::Problem;
+use hacluster::base::span::Source;
 use hacluster::facts::{Facts, Needs, View};
-use hacluster::problem::Problem;
-use hacluster::resource::{Change, DiffPart, FieldChange, Kind, ResolveError, Resolver};
+use hacluster::playbook::resource::{Change, DiffPart, FieldChange, Kind, ResolveError, Resolver};
 use hacluster::secrets::{DecryptionPaths, Secrets, SecretsStore};
-use hacluster::span::Source;
 use serde::Deserialize;
 use toml::{Table, Value};
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 
-use hacluster::shell::quote;
+use hacluster::base::shell::quote;
 use tempfile::TempDir;
 
 use super::put::{SHELLS, assert_success, run};

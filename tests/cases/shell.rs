@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use hacluster::facts::probe_body;
-use hacluster::resource::PRELUDE;
+use hacluster::playbook::resource::PRELUDE;
 
 use super::everything::everything;
 use super::resources;

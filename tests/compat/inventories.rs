@@ -6,14 +6,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use hacluster::alias::replay;
-use hacluster::expand::expand;
 use hacluster::facts::Facts;
+use hacluster::inventory::alias::replay;
 use hacluster::inventory::{self, Inventory};
-use hacluster::ledger::Ledger;
+use hacluster::plan::ledger::Ledger;
+use hacluster::plan::renames::Renames;
 use hacluster::playbook;
-use hacluster::renames::Renames;
-use hacluster::render::Renderer;
+use hacluster::playbook::expand::expand;
+use hacluster::playbook::render::Renderer;
 use serde_json::json;
 
 use crate::cli::{TestProject, VALID_INVENTORY};

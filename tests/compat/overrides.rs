@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 
-use hacluster::origin::released_line;
+use hacluster::inventory::origin::released_line;
 
 use crate::cli::{TestProject, VALID_INVENTORY};
 use crate::overrides::{codes, problems, write};

@@ -8,8 +8,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use hacluster::ledger::Ledger;
 use hacluster::plan::SavedPlan;
+use hacluster::plan::ledger::Ledger;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 

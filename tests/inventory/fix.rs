@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use hacluster::problem::Problem;
+use hacluster::base::problem::Problem;
 
 /// A byte range of the file and its replacement.
 pub(super) type Edit = (Range<usize>, String);

@@ -4,7 +4,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use hacluster::inventory;
-use hacluster::report::{problems::text, ui::OutputStyle};
+use hacluster::report::problems::text;
+use hacluster::report::ui::OutputStyle;
 
 use super::problems;
 

@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use hacluster::base::problem::{Problem, Severity};
 use hacluster::inventory;
-use hacluster::problem::{Problem, Severity};
 
 use super::cases;
 use super::fix::{apply, edits};

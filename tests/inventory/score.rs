@@ -5,10 +5,11 @@
 
 use std::fs;
 
+use hacluster::base::problem::{Problem, Severity};
+use hacluster::base::span::SourceLocation;
 use hacluster::inventory;
-use hacluster::problem::{Problem, Severity};
-use hacluster::report::{problems::text, ui::OutputStyle};
-use hacluster::span::SourceLocation;
+use hacluster::report::problems::text;
+use hacluster::report::ui::OutputStyle;
 
 use super::fix::{apply, edits};
 use super::{cases, problems};

@@ -1,10 +1,9 @@
 //! Captures every packet on the lab's bridge and searches the capture for secrets.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::PathBuf;
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use tempfile::TempDir;
 

@@ -2,15 +2,14 @@
 //! which drills use for polling and assertions.
 
 use std::collections::BTreeSet;
-use std::env;
 use std::ffi::{OsStr, OsString};
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::{LazyLock, Mutex};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{env, thread};
 
 /// A result whose error is a human-readable reason why a drill cannot continue.
 pub type Result<T = ()> = std::result::Result<T, String>;

@@ -1,10 +1,9 @@
 //! Wraps the `tests/lab/lab` script, which controls the power, disks and network of the lab's hosts
 //! and runs commands on them.
 
-use std::env;
 use std::path::{Path, PathBuf};
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
 
 use crate::command::{Output, Result, RunningCommand, TimedCommand};
 

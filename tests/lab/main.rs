@@ -92,6 +92,7 @@ HACLUSTER_LAB_ARTIFACTS=DIR  K3s and other files that no registry has, with an i
 const COVERAGE_TEST: &str = "every_case_of_the_matrix_is_in_one_place";
 
 fn main() {
+    hacluster::component::register();
     let args: Vec<String> = std::env::args().skip(1).collect();
     if args.iter().any(|a| a == "--list") {
         if !args.iter().any(|a| a == "--ignored") {

@@ -16,7 +16,7 @@
 
 use std::net::Ipv4Addr;
 
-use hacluster::shell::quote;
+use hacluster::base::shell::quote;
 
 use crate::command::{Output, Result, TimedCommand, ensure};
 use crate::lab::repository_root;

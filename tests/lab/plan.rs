@@ -3,15 +3,13 @@
 use std::env;
 use std::time::{Duration, Instant};
 
-use crate::artifacts;
 use crate::command::{Result, ensure};
-use crate::drills;
 use crate::lab::{is_vagrant, repository_root};
 use crate::operator_dir::read;
-use crate::progress;
 use crate::run_record::RunRecord;
 use crate::runner::{Drill, DrillResult, should_keep_lab};
 use crate::tier::Tier;
+use crate::{artifacts, drills, progress};
 
 pub struct RunPlan {
     /// The drills that run first, while no other lab runs.

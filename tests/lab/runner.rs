@@ -8,16 +8,15 @@ use std::time::{Duration, Instant};
 use crate::command::{Result, ensure, slowdown_factor};
 use crate::fixture::StartState;
 use crate::lab::is_vagrant;
-use crate::matrix;
 use crate::observed::{self, run_with_checks};
 use crate::plan::RunPlan;
 use crate::priority::RaisedPriority;
-use crate::progress;
 use crate::queue::Queue;
 use crate::run_record::{DrillRecord, Verdict};
 use crate::stage::Stage;
 use crate::table::{self, verdict_label};
 use crate::tier::Tier;
+use crate::{matrix, progress};
 
 const OUT_OF_TIME: &str = "not started within HACLUSTER_LAB_MINUTES";
 

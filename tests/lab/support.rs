@@ -6,7 +6,7 @@
 
 use std::fs;
 
-use hacluster::release::RELEASES;
+use hacluster::facts::release::RELEASES;
 use serde::Deserialize;
 
 use crate::command::{Result, ensure};
@@ -81,7 +81,7 @@ pub fn check(drills: &[Drill]) -> Result {
 }
 
 fn check_playbooks(rows: &[Row]) -> Result {
-    let files = hacluster::builtin::playbooks();
+    let files = hacluster::base::builtin::playbooks();
     let built_in: Vec<&str> = files.keys().map(|file| file.trim_end_matches(".toml")).collect();
     let listed: Vec<&str> = rows.iter().flat_map(|row| &row.playbooks).map(String::as_str).collect();
     for name in &built_in {

@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use hacluster::resource::Kind;
+use hacluster::playbook::resource::Kind;
 
 use super::{Cluster, lab_with};
 

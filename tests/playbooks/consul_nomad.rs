@@ -1,7 +1,7 @@
 //! Tests of the layout, the validation and the rendered files of Consul and Nomad.
 
+use hacluster::component::nomad::job::NomadJob;
 use hacluster::inventory;
-use hacluster::resource::Kind;
 use hacluster::secrets::Secrets;
 use serde_json::{Value, json};
 
@@ -55,7 +55,8 @@ fn an_application_becomes_a_job_with_literal_arguments() {
     let keys = "cpu = \"1.5\"\nmemory = \"1Gi\"\ncommand = [\"${HOME}\"]\nhosts = [\"nas\", \"node2\"]";
     let cluster = cluster_with("replicas          = 2", keys);
     assert!(cluster.resources.iter().all(|resource| resource.playbook != "app-docker"));
-    let Kind::NomadJob(job) = cluster.resolved_kind("cluster/nomad_job:app-web", |_| ()) else { panic!() };
+    let job =
+        cluster.resolved_kind("cluster/nomad_job:app-web", |_| ()).downcast::<NomadJob>().unwrap().clone();
     let job: Value = serde_json::from_str(job.text.as_ref().unwrap().expose()).unwrap();
     let group = &job["TaskGroups"][0];
     assert_eq!((&group["Count"], &job["Constraints"][0]["RTarget"]), (&json!(2), &json!("node2,nas")));

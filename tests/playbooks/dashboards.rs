@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use hacluster::expand::expand;
-use hacluster::render::Renderer;
-use hacluster::span::Source;
-use hacluster::{builtin, inventory, playbook};
+use hacluster::base::builtin;
+use hacluster::base::span::Source;
+use hacluster::playbook::expand::expand;
+use hacluster::playbook::render::Renderer;
+use hacluster::{inventory, playbook};
 use serde_json::Value;
 
 use super::{Cluster, example_inventory, inventory_with_every_component};

@@ -1,9 +1,11 @@
 //! Tests of the steps that declared PostgreSQL users, databases, grants and HBA rules expand to,
 //! and of their order.
 
+use hacluster::component::patroni::dynamic_config::PatroniConfig;
+use hacluster::component::postgres::grant::PostgresGrant;
+use hacluster::component::postgres::user::PostgresUser;
 use hacluster::facts::Needs;
-use hacluster::graph::{Graph, GraphNode};
-use hacluster::resource::Kind;
+use hacluster::plan::graph::{Graph, GraphNode};
 
 use super::{Cluster, lab_with};
 
@@ -93,19 +95,21 @@ fn objects_run_on_the_primary_after_their_dependencies() {
 fn declarations_map_to_resource_fields() {
     let cluster = cluster_with_objects();
     let find = |id: &str| cluster.resources.iter().find(|r| r.id == id).unwrap_or_else(|| panic!("no {id}"));
-    let Kind::PostgresUser(app) = &find("cluster/postgres_user:Shop.App").kind else { panic!() };
+    let app = find("cluster/postgres_user:Shop.App").kind.downcast::<PostgresUser>().unwrap().clone();
     assert_eq!(
         (&*app.password, &*app.attributes, &*app.connection_limit),
         ("postgres-shop.app", "login createdb", "-1")
     );
     assert_eq!((&*app.member_of, &*app.server.psql), ("readers", "/usr/lib/postgresql/17/bin/psql"));
-    let Kind::PostgresUser(group) = &find("cluster/postgres_user:readers").kind else { panic!() };
+    let group = find("cluster/postgres_user:readers").kind.downcast::<PostgresUser>().unwrap().clone();
     assert_eq!((&*group.password, &*group.attributes), ("", ""));
-    let Kind::PostgresUser(reader) = &find("cluster/postgres_user:reader").kind else { panic!() };
+    let reader = find("cluster/postgres_user:reader").kind.downcast::<PostgresUser>().unwrap().clone();
     assert_eq!((&*reader.password, &*reader.connection_limit), ("elsewhere", "5"));
-    let Kind::PostgresGrant(grant) = &find("cluster/postgres_grant:reader on shop/public tables").kind else {
-        panic!()
-    };
+    let grant = find("cluster/postgres_grant:reader on shop/public tables")
+        .kind
+        .downcast::<PostgresGrant>()
+        .unwrap()
+        .clone();
     assert_eq!(grant.privileges, "DELETE INSERT REFERENCES SELECT TRIGGER TRUNCATE UPDATE");
     assert_eq!(grant.owner, "Shop.App");
     // If nothing is declared, the probe queries only the effective settings.
@@ -125,7 +129,7 @@ fn declarations_map_to_resource_fields() {
 fn declared_hba_rules_come_between_internal_and_general_rules() {
     let cluster = cluster_with_objects();
     let id = "cluster/patroni_config:dynamic-config";
-    let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
+    let config = cluster.resolved_kind(id, |_| ()).downcast::<PatroniConfig>().unwrap().clone();
     let rules: Vec<&str> = config.config["postgresql"]["pg_hba"]
         .as_array()
         .unwrap()

@@ -3,9 +3,9 @@
 
 use std::fmt::Write as _;
 
-use hacluster::builtin::SourceFiles;
+use hacluster::base::builtin::SourceFiles;
+use hacluster::base::span::Source;
 use hacluster::inventory::Catalog;
-use hacluster::span::Source;
 
 const VALID_PLAYBOOK: &str = r#"[playbook]
 name  = "copies"

@@ -1,9 +1,10 @@
 //! Tests of the resolvers' records, and of the script that checks whether a resolver returns the
 //! right address for the cluster's names.
 
+use std::io::Write as _;
 use std::net::UdpSocket;
 use std::process::{Command, Stdio};
-use std::{io::Write as _, thread};
+use std::thread;
 
 use super::{Cluster, lab_with};
 

@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use hacluster::base::problem::{Problem, Problems, Severity};
 use hacluster::inventory::{self, Catalog};
-use hacluster::problem::{Problem, Problems, Severity};
-use hacluster::render::{RenderError, Renderer};
-use hacluster::resource::Kind;
-use hacluster::secret::Secret;
+use hacluster::playbook::render::{RenderError, Renderer};
+use hacluster::playbook::resource::Kind;
+use hacluster::secrets::secret::Secret;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;

@@ -4,7 +4,7 @@ mod keeper;
 mod leader;
 
 use hacluster::facts::{Facts, Needs, View, parse_facts};
-use hacluster::resource::{Change, Kind};
+use hacluster::playbook::resource::{Change, Kind};
 
 use super::Cluster;
 

@@ -1,7 +1,6 @@
 //! Tests of the firewall rules that each host gets.
 
-use hacluster::lint::SshTarget;
-use hacluster::registry::linters::Lint;
+use hacluster::playbook::lint::{Lint, SshTarget};
 
 use super::{Cluster, lab_with};
 
@@ -104,7 +103,12 @@ fn rules_that_block_the_ssh_port_are_rejected() {
     let text = rules(&Cluster::lab(), "node1");
     let ssh_target = |port| SshTarget { address: "192.168.15.101".to_owned(), user: "root".to_owned(), port };
     let findings = |port| -> Vec<String> {
-        Lint::Nftables.check(&text, &ssh_target(port)).into_iter().map(|finding| finding.message).collect()
+        Lint::named("nftables")
+            .unwrap()
+            .check(&text, &ssh_target(port))
+            .into_iter()
+            .map(|finding| finding.message)
+            .collect()
     };
     assert_eq!(findings(22), Vec::<String>::new());
     insta::assert_snapshot!(findings(2222).join("\n"), @"chain input drops by default and does not accept hacluster's SSH port 2222");

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::Command;
 
 use hacluster::facts::{Facts, View};
-use hacluster::registry::linters::Lint;
-use hacluster::resource::{Change, Kind};
+use hacluster::playbook::lint::Lint;
+use hacluster::playbook::resource::{Change, Kind};
 use serde_json::{Value, json};
 
 use super::lab_with;
@@ -65,7 +65,7 @@ fn check_parameters(dir: &Path, values: &[String]) {
         assert_eq!(sent["postgresql"]["parameters"][&name], **value);
         expected.insert(format!("bootstrap.dcs.postgresql.parameters.{name}"), value.clone());
     }
-    assert_eq!(Lint::Patroni.compare(&yaml, &expected), Vec::new());
+    assert_eq!(Lint::named("patroni").unwrap().compare(&yaml, &expected), Vec::new());
 }
 
 fn check_facts(dir: &Path, values: &[String]) {

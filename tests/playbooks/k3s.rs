@@ -3,8 +3,9 @@
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
+use hacluster::component::k3s::manifest::Manifest;
 use hacluster::inventory::parse;
-use hacluster::resource::{Change, Kind, ResourceKind as _};
+use hacluster::playbook::resource::{Change, Kind, ResourceKind as _};
 
 use super::schemas::rendered_objects;
 use super::{Cluster, example_inventory};
@@ -161,9 +162,11 @@ fn a_registry_is_a_host_that_is_listed_once() {
 #[test]
 fn cert_manager_checks_challenges_through_public_resolvers() {
     let cluster = Cluster::from_inventory(example_inventory("cold-storage.toml"));
-    let Kind::Manifest(mut manifest) = cluster.resolved_kind("cluster/manifest:cert-manager", |_| ()) else {
-        panic!("cert-manager is not a manifest")
-    };
+    let mut manifest = cluster
+        .resolved_kind("cluster/manifest:cert-manager", |_| ())
+        .downcast::<Manifest>()
+        .unwrap()
+        .clone();
     let dir = tempfile::tempdir().unwrap();
     let release = dir.path().join("release.yaml");
     manifest.path = Some(release.display().to_string());

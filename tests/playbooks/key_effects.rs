@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use hacluster::expand::Resource;
 use hacluster::inventory::{self, Catalog, Host};
-use hacluster::resource::Kind;
+use hacluster::playbook::expand::Resource;
+use hacluster::playbook::resource::Kind;
 use hacluster::secrets::Secrets;
 use toml::{Table, Value};
 

@@ -19,9 +19,9 @@ use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
+use hacluster::facts::release::RELEASES;
 use hacluster::inventory::{Catalog, Inventory};
 use hacluster::playbook;
-use hacluster::release::RELEASES;
 
 use factors::{Choice, Factors};
 use project::Project;

@@ -5,7 +5,7 @@ mod hand_back;
 mod may_lead;
 mod switchover;
 
-use hacluster::expand::Resource;
+use hacluster::playbook::expand::Resource;
 
 use super::{Cluster, lab_with};
 

@@ -1,14 +1,14 @@
 //! Tests that errors in a playbook are reported with a location, a code and a hint.
 
+use hacluster::base::span::Source;
 use hacluster::playbook;
-use hacluster::span::Source;
 
 const PLAYBOOK_HEADER: &str = "[playbook]\nname = \"p\"\ntitle = \"a test\"\non = \"base\"\n";
 
 /// Returns the errors and hints for a playbook with the given steps.
 fn problems_text(steps: &str) -> String {
     let problems = playbook::parse(&Source::new("p.toml", format!("{PLAYBOOK_HEADER}{steps}"))).unwrap_err();
-    let line = |problem: &hacluster::problem::Problem| {
+    let line = |problem: &hacluster::base::problem::Problem| {
         // Cut off the list of resource kinds, which grows over time.
         let help = problem.help.as_deref().unwrap_or("none").split(" file, ").next().unwrap();
         format!("{problem}\n  help: {help}\n")

@@ -1,7 +1,8 @@
 //! Tests of the files and inventory rules of `PgBouncer`, `HAProxy`, Redis and Sentinel.
 
+use hacluster::component::postgres::user::PostgresUser;
 use hacluster::inventory;
-use hacluster::resource::{Kind, OnChange};
+use hacluster::playbook::resource::OnChange;
 
 use super::{Cluster, DEBIAN_12, example_inventory, set_os};
 
@@ -67,9 +68,11 @@ fn assert_lines(text: &str, lines: &[&str]) {
 fn pgbouncer_has_the_verifier_of_the_role_and_no_password() {
     let cluster = cluster("");
     let users = cluster.file_text("node1/file:/etc/pgbouncer/userlist.txt");
-    let Kind::PostgresUser(role) = cluster.resolved_kind("cluster/postgres_user:app", |_| ()) else {
-        panic!("app is not a role")
-    };
+    let role = cluster
+        .resolved_kind("cluster/postgres_user:app", |_| ())
+        .downcast::<PostgresUser>()
+        .unwrap()
+        .clone();
     assert_lines(&users, &[&format!("\"app\" \"{}\"", role.verifier.as_ref().unwrap().expose())]);
     assert!(!users.contains("(postgres-"), "{users}");
 }

@@ -2,9 +2,9 @@
 
 use std::fs;
 
+use hacluster::base::problem::Problems;
+use hacluster::component::patroni::dynamic_config::PatroniConfig;
 use hacluster::inventory::{self, Catalog, Inventory};
-use hacluster::problem::Problems;
-use hacluster::resource::Kind;
 
 use super::{Cluster, example_inventory};
 
@@ -46,10 +46,12 @@ fn the_role_is_only_in_the_bootstrap_configuration() {
         let cluster = Cluster::from_inventory(example_inventory(&format!("region-{name}.toml")));
         let file = cluster.file_text(&format!("{name}1/file:/etc/patroni/config.yml"));
         assert_eq!(file.contains("standby_cluster"), is_standby);
-        let step = cluster.resources.iter().find(|step| matches!(step.kind, Kind::PatroniConfig(_))).unwrap();
-        let Kind::PatroniConfig(dynamic) = cluster.resolve(step, &cluster.facts(&step.hosts[0])) else {
-            panic!("{} changed its kind", step.id)
-        };
+        let step = cluster.resources.iter().find(|step| step.kind.is::<PatroniConfig>()).unwrap();
+        let dynamic = cluster
+            .resolve(step, &cluster.facts(&step.hosts[0]))
+            .downcast::<PatroniConfig>()
+            .unwrap()
+            .clone();
         assert_eq!(dynamic.config.get("standby_cluster"), None);
         assert_eq!(dynamic.config["slots"].as_object().unwrap().len(), 1);
     }

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use hacluster::inventory;
-use hacluster::resource::Kind;
+use hacluster::playbook::resource::Kind;
 
 use super::{Cluster, inventory_with_every_component};
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use hacluster::expand::{Resource, expand};
-use hacluster::graph::{Graph, GraphNode};
-use hacluster::resource::Kind;
+use hacluster::component::etcd::password::EtcdPassword;
+use hacluster::component::postgres::password::PostgresPassword;
+use hacluster::plan::graph::{Graph, GraphNode};
+use hacluster::playbook::expand::{Resource, expand};
 
 use super::Cluster;
 
@@ -47,9 +48,9 @@ fn patroni_gets_its_new_password_before_etcd_does() {
     let root = prerequisites("cluster/etcd_password:root", &resources, &graph);
     assert!(root.contains("cluster/etcd_auth:accounts"));
     assert!(!root.iter().any(|label| label.contains("patroni.service")), "{root:?}");
-    let settles = |r: &Resource| match &r.kind {
-        Kind::EtcdPassword(password) => Some((password.user.clone(), password.delay.clone())),
-        _ => None,
+    let settles = |r: &Resource| {
+        let password = r.kind.downcast::<EtcdPassword>()?;
+        Some((password.user.clone(), password.delay.clone()))
     };
     let settles: Vec<(String, String)> = resources.iter().filter_map(settles).collect();
     assert_eq!(settles, [("root".into(), String::new()), ("patroni".into(), "10".into())]);
@@ -60,7 +61,7 @@ fn patroni_gets_its_new_password_before_etcd_does() {
 #[test]
 fn password_steps_exist_only_during_a_rotation() {
     let cluster = Cluster::lab();
-    let kinds = |r: &&Resource| matches!(r.kind, Kind::EtcdPassword(_) | Kind::PostgresPassword(_));
+    let kinds = |r: &&Resource| r.kind.is::<EtcdPassword>() || r.kind.is::<PostgresPassword>();
     assert_eq!(cluster.resources.iter().filter(kinds).count(), 0);
     assert_eq!(rotation_resources(&cluster).iter().filter(kinds).count(), 5);
 }

@@ -4,8 +4,8 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
+use hacluster::component::k3s::manifest::Manifest;
 use hacluster::inventory;
-use hacluster::resource::Kind;
 
 use super::Cluster;
 use super::mock_server::python_with;
@@ -45,10 +45,8 @@ worker = true
 /// Returns the objects of all rendered manifests as one YAML stream.
 pub(super) fn rendered_objects(cluster: &Cluster) -> String {
     let text = |resource| {
-        let Kind::Manifest(manifest) = cluster.resolve(resource, &cluster.facts(&resource.hosts[0])) else {
-            return None;
-        };
-        manifest.text.as_ref().map(|text| text.expose().to_owned())
+        let kind = cluster.resolve(resource, &cluster.facts(&resource.hosts[0]));
+        kind.downcast::<Manifest>()?.text.as_ref().map(|text| text.expose().to_owned())
     };
     cluster.resources.iter().filter_map(text).collect::<Vec<_>>().join("\n---\n")
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use hacluster::resource::Kind;
+use hacluster::playbook::resource::Kind;
 
 use super::{Cluster, example_inventory};
 

@@ -1,9 +1,9 @@
 //! Tests of overlay networks and Proxmox containers.
 
-use hacluster::graph::{Graph, GraphNode};
 use hacluster::inventory;
+use hacluster::plan::graph::{Graph, GraphNode};
 use hacluster::playbook::Phase;
-use hacluster::resource::Kind;
+use hacluster::playbook::resource::Kind;
 
 use super::Cluster;
 

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use hacluster::component::postgres::facts::{PostgresFacts, ServerRole};
+use hacluster::base::problem::Problem;
+use hacluster::base::span::Source;
 use hacluster::component::postgres::systems::SystemCompatibility;
-use hacluster::expand::{Resource, expand};
+use hacluster::facts::services::postgres::{PostgresFacts, ServerRole};
 use hacluster::facts::{Fact, Facts, PackageFact};
 use hacluster::playbook;
-use hacluster::problem::Problem;
-use hacluster::span::Source;
+use hacluster::playbook::expand::{Resource, expand};
 
 use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, set_os};
 

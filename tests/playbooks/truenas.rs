@@ -9,7 +9,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use hacluster::resource::Kind;
+use hacluster::playbook::resource::Kind;
 
 use super::{Cluster, lab_with};
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use hacluster::component::postgres::runtime_config::PostgresRuntimeConfig;
 use hacluster::component::postgres::systems::SystemCompatibility;
 use hacluster::facts::{Facts, Hardware, Volume};
 use hacluster::inventory;
-use hacluster::postgres_settings::find;
-use hacluster::resource::Kind;
+use hacluster::inventory::product::postgres_settings::find;
 use serde_json::Value;
 
 use super::{Cluster, DEBIAN_13, set_os};
@@ -31,7 +31,7 @@ fn hardware(memory_mib: u64, cpus: u64) -> impl Fn(&mut Facts) {
 /// Returns the parameters of the whole cluster, and those of the member.
 fn parameters(cluster: &Cluster, facts: impl Fn(&mut Facts)) -> (Value, Value) {
     let kind = cluster.resolved_kind("node1/postgres_runtime_config:runtime-config", facts);
-    let Kind::PostgresRuntimeConfig(kind) = kind else { panic!("{kind:?}") };
+    let kind = kind.downcast::<PostgresRuntimeConfig>().unwrap().clone();
     (kind.config["cluster"]["postgresql"]["parameters"].clone(), kind.config["member"].clone())
 }
 

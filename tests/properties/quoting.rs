@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use hacluster::shell::{quote, words};
-use hacluster::sql;
+use hacluster::base::shell::{quote, words};
+use hacluster::base::sql;
 use proptest::prelude::*;
 
 use super::{arbitrary_text, check_property};

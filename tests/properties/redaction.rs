@@ -2,10 +2,10 @@
 //! encoding.
 
 use data_encoding::{BASE64, BASE64URL_NOPAD, HEXLOWER};
-use hacluster::redact::redact_text;
 use hacluster::report::diff::{redact_old_secrets, unified};
-use hacluster::secret::Secret;
 use hacluster::secrets::Secrets;
+use hacluster::secrets::redact::redact_text;
+use hacluster::secrets::secret::Secret;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use hacluster::lint::SshTarget;
-use hacluster::registry::linters::Lint;
-use hacluster::render::Renderer;
-use hacluster::span::{Source, SourceLocation};
+use hacluster::base::span::{Source, SourceLocation};
+use hacluster::playbook::lint::{Lint, SshTarget};
+use hacluster::playbook::render::Renderer;
 use proptest::prelude::*;
 
 use super::{arbitrary_text, check_property};
@@ -29,8 +28,10 @@ fn yaml_reads_back_what_a_template_wrote() {
         let expected = |value: &str| {
             BTreeMap::from([("a".to_owned(), value.to_owned()), ("list.0".to_owned(), value.to_owned())])
         };
-        prop_assert_eq!(Lint::Patroni.compare(&file, &expected(&value)), Vec::new());
-        prop_assert!(other == value || Lint::Patroni.compare(&file, &expected(&other)).len() == 2);
+        prop_assert_eq!(Lint::named("patroni").unwrap().compare(&file, &expected(&value)), Vec::new());
+        prop_assert!(
+            other == value || Lint::named("patroni").unwrap().compare(&file, &expected(&other)).len() == 2
+        );
         let json: serde_json::Value =
             serde_json::from_str(&render_with_value("[{{ value|tojson }}]", &value)).unwrap();
         prop_assert_eq!(json[0].as_str(), Some(value.as_str()));
@@ -48,9 +49,9 @@ fn an_environment_file_keeps_values_verbatim_or_is_rejected() {
             ("ETCD_NAME".to_owned(), value.clone()),
             ("ETCD_DATA_DIR".to_owned(), "/d".to_owned()),
         ]);
-        let mut found = Lint::Etcd.check(&file, &ssh_target());
+        let mut found = Lint::named("etcd").unwrap().check(&file, &ssh_target());
         found.retain(|finding| !finding.message.ends_with("is missing"));
-        found.extend(Lint::Etcd.compare(&file, &expected));
+        found.extend(Lint::named("etcd").unwrap().compare(&file, &expected));
         let needs_quoting = |c: char| (c.is_control() && c != '\t') || "\"'\\$`".contains(c);
         prop_assert!(
             !found.is_empty() || (!value.contains(needs_quoting) && value.trim() == value),
@@ -70,14 +71,14 @@ fn linters_handle_any_input() {
     check_property(64, prop::collection::vec(piece, 0..30), |pieces| {
         let file = pieces.concat();
         for lint in [
-            Lint::Etcd,
-            Lint::Haproxy,
-            Lint::Keepalived,
-            Lint::Nftables,
-            Lint::Patroni,
-            Lint::Redis,
-            Lint::Sshd,
-            Lint::Systemd,
+            Lint::named("etcd").unwrap(),
+            Lint::named("haproxy").unwrap(),
+            Lint::named("keepalived").unwrap(),
+            Lint::named("nftables").unwrap(),
+            Lint::named("patroni").unwrap(),
+            Lint::named("redis").unwrap(),
+            Lint::named("sshd").unwrap(),
+            Lint::named("systemd").unwrap(),
         ] {
             for finding in lint.check(&file, &ssh_target()) {
                 prop_assert!(finding.line <= file.len() + 1, "{:?} {:?}", lint, finding);

@@ -3,31 +3,33 @@
 //! It applies everything that can coexist with the old installation, seeds the new etcd, hands PostgreSQL
 //! to the new Patroni, and ends with a full apply. Only a standalone server restarts.
 
+pub(crate) mod args;
+
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::status;
-use super::{apply, block_on, consent};
-use crate::cli::{AllowArgs, ApplyArgs, Globals, SelectArgs};
+use super::{apply, consent, status};
+use crate::cmd::apply::args::ApplyArgs;
+use crate::cmd::pipeline::ownership;
+use crate::cmd::pipeline::snapshot::SnapshotOptions;
+use crate::cmd::runtime::block_on;
+use crate::component::patroni::dynamic_config::PatroniConfig;
 use crate::component::patroni::operations::adopt;
 use crate::component::patroni::operations::existing_cluster::ExistingCluster;
 use crate::component::patroni::operations::standalone::server::StandaloneServer;
-use crate::component::postgres::facts::PostgresServer;
-use crate::connection::checkout::UnlistedPolicy;
-use crate::connection::connect;
-use crate::connection::unlocked_hosts::UnlockedHosts;
-use crate::error::{Exit, Failure, Reason};
 use crate::facts::Facts;
-use crate::graph::Graph;
-use crate::pipeline::ownership;
-use crate::pipeline::snapshot::SnapshotOptions;
+use crate::facts::services::postgres::PostgresServer;
+use crate::plan::graph::Graph;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::resource::Kind;
-use crate::scram;
-use crate::secret::Secret;
-use crate::secrets::Secrets;
+use crate::secrets::secret::Secret;
+use crate::secrets::{Secrets, scram};
 use crate::workspace::Workspace;
+use crate::workspace::connection::checkout::UnlistedPolicy;
+use crate::workspace::connection::connect;
+use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
+use crate::workspace::options::{AllowArgs, Globals, SelectArgs};
 use crate::workspace::secrets_access::SecretsAccess;
 
 /// The resources that are applied only after the old Patroni has stopped, because they conflict with it or
@@ -255,11 +257,9 @@ fn dcs_config(workspace: &Workspace, secrets: &Secrets, leader: &str) -> Value {
 
 /// Renders Patroni's dynamic configuration, which is stored in etcd.
 fn dynamic_config(workspace: &Workspace) -> Result<Value, Failure> {
-    let text = workspace.resources.iter().find_map(|resource| match &resource.kind {
-        Kind::PatroniConfig(config) => {
-            resource.render(&workspace.renderer, &config.template, &Facts::default()).ok()
-        }
-        _ => None,
+    let text = workspace.resources.iter().find_map(|resource| {
+        let config = resource.kind.downcast::<PatroniConfig>()?;
+        resource.render(&workspace.renderer, &config.template, &Facts::default()).ok()
     });
     let config = text.and_then(|text| serde_json::from_str(&text).ok());
     config.ok_or_else(|| Failure::new(Reason::Internal, "cannot render Patroni's dynamic configuration"))

@@ -6,15 +6,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::cli::TrustArgs;
-use crate::cmd::{block_on, hosts};
-use crate::connection::connect;
-use crate::error::{Failure, Reason};
+use crate::base::shell::quote;
+use crate::cmd::hosts;
+use crate::cmd::hosts::args::TrustArgs;
+use crate::cmd::runtime::block_on;
+use crate::inventory::product::proxmox::Guest;
 use crate::plan::{Selection, Selector, UnmatchedPattern, UnreachableKind};
-use crate::registry::config::Guest;
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
-use crate::shell::quote;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
 
 const FINGERPRINT_TIMEOUT: Duration = Duration::from_secs(20);
 

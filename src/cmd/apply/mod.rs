@@ -2,32 +2,31 @@
 
 pub(crate) mod guests;
 mod shared_secrets;
+pub(crate) mod args;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::plan;
-use super::{block_on, consent, validate};
-use crate::cli::{ApplyArgs, Globals};
-use crate::connection::{connect, source_location};
-use crate::error::{Exit, Failure};
+use super::{consent, plan, validate};
+use crate::cmd::apply::args::ApplyArgs;
+use crate::cmd::pipeline::describe::PlanReportBuilder;
+use crate::cmd::pipeline::snapshot::{PlanSnapshot, SnapshotOptions};
+use crate::cmd::pipeline::{likely_causes, ownership, recorded_pins, saved, snapshot};
+use crate::cmd::preflight::checks;
+use crate::cmd::runtime::block_on;
 use crate::exec::{Apply, EventSink, Provenance, RunSummary};
-use crate::pipeline::describe::PlanReportBuilder;
-use crate::pipeline::ownership;
-use crate::pipeline::snapshot;
-use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions};
-use crate::pipeline::{likely_causes, recorded_pins, saved};
 use crate::plan::{SavedPlan, Selection};
-use crate::preflight::checks;
 use crate::report::component_progress::ComponentProgress;
+use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
 use crate::transport::Connection;
-use crate::workspace::Workspace;
+use crate::workspace::connection::{connect, source_location};
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::state_dir::inventory_state_dir;
-use crate::workspace::{bundle_dir, limits};
+use crate::workspace::{Workspace, bundle_dir, limits};
 use guests::MissingGuests;
 
 /// A callback that asks the user for confirmation before any change. Its argument describes the data that

@@ -1,13 +1,13 @@
 //! Holds a rotation of secrets back until every region that shares them has been applied.
 
-use crate::cli::Globals;
-use crate::cmd::block_on;
-use crate::component::dr::config::other_regions;
-use crate::connection::connect;
-use crate::error::Failure;
-use crate::pipeline::snapshot::{SnapshotOptions, managed_host_names, take_snapshot};
+use crate::cmd::pipeline::snapshot::{SnapshotOptions, managed_host_names, take_snapshot};
+use crate::cmd::runtime::block_on;
+use crate::inventory::product::dr::other_regions;
+use crate::report::error::Failure;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 
 /// Returns whether a rotation must wait for another region, and prints the next command if so.

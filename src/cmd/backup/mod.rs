@@ -1,21 +1,23 @@
 //! The `backup` command. Implements `backup list` and dispatches the other subcommands.
 
 pub(crate) mod tasks;
+pub(crate) mod args;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::block_on;
-use crate::cli::{BackupCommand, Globals};
+use crate::cmd::backup::args::BackupCommand;
+use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::listing::{self, Listing};
 use crate::component::pgbackrest::{DAMAGE_REMEDY, Dumps, FILES, cluster_zone};
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
 use crate::facts::{Fact, Needs};
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result<Exit, Failure> {

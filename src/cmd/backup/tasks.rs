@@ -8,19 +8,19 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::cmd::block_on;
+use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::repository::repository_host;
 use crate::component::pgbackrest::{
     Instance, MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };
-use crate::connection::checkout::lock_cluster;
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
 use crate::exec::{Event, EventSink as _};
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Output};
 use crate::workspace::Workspace;
+use crate::workspace::connection::checkout::lock_cluster;
+use crate::workspace::connection::connect;
 
 /// The timeout of a backup operation, long enough for terabytes over a slow link.
 const OPERATION_TIMEOUT: Duration = Duration::from_hours(48);

@@ -5,6 +5,7 @@
 
 mod restore;
 pub(super) mod status;
+pub(crate) mod args;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,18 +14,19 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::block_on;
-use crate::cli::{DataCommand, Globals, StoreSelection};
-use crate::connection::connect::{self, HostConnections};
-use crate::error::{Exit, Failure, Reason};
+use crate::base::shell::quote;
+use crate::cmd::data::args::{DataCommand, StoreSelection};
+use crate::cmd::runtime::block_on;
 use crate::exec::{Event, EventSink as _};
-use crate::expand::Store;
 use crate::playbook::CopyMethod;
+use crate::playbook::expand::Store;
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
-use crate::shell::quote;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect::{self, HostConnections};
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 
 const SCRIPT: &str = "/usr/local/sbin/hacluster-data";

@@ -4,13 +4,13 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::{Nodes, select};
-use crate::cli::{DataAcceptArgs, DataRestoreArgs};
 use crate::cmd::consent;
-use crate::connection::checkout::lock_cluster;
-use crate::error::{Exit, Failure, Reason};
-use crate::expand::Store;
+use crate::cmd::data::args::{DataAcceptArgs, DataRestoreArgs};
+use crate::playbook::expand::Store;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::checkout::lock_cluster;
 use crate::workspace::history_entry::HistoryEntry;
 
 pub(super) async fn restore(ui: &Ui, workspace: &Workspace, args: &DataRestoreArgs) -> Result<Exit, Failure> {

@@ -6,8 +6,8 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::SCRIPT;
-use crate::expand::Store;
 use crate::facts::{Facts, Needs};
+use crate::playbook::expand::Store;
 use crate::report::section::{LineSeverity, StatusSection};
 use crate::report::text::describe_age;
 

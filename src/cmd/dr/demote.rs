@@ -2,12 +2,12 @@
 
 use serde_json::json;
 
-use crate::cli::DemoteArgs;
 use crate::cmd::consent;
+use crate::cmd::dr::args::DemoteArgs;
 use crate::component::dr::facts::{RegionState, Role};
 use crate::component::dr::operations::decision::{check_demotion, find_primary, rejoin_loss};
 use crate::component::dr::operations::region::{Region, states};
-use crate::error::{Exit, Failure, Reason};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::history_entry::HistoryEntry;
 
@@ -21,7 +21,11 @@ pub(super) async fn run(
     args: &DemoteArgs,
 ) -> Result<Exit, Failure> {
     let (name, primary) = (region.name(), find_primary(&states(others))?.map(|index| &others[index]));
-    check_demotion((name, &region.state), primary.map(|primary| (primary.name(), &primary.state)), args)?;
+    check_demotion(
+        (name, &region.state),
+        primary.map(|primary| (primary.name(), &primary.state)),
+        args.reinit,
+    )?;
     if region.state.is_streaming() && !args.reinit {
         ui.print(&format!("{name} is already a standby region.\n"))?;
     } else {

@@ -3,12 +3,14 @@
 mod demote;
 mod promote;
 mod status;
+pub(crate) mod args;
 
-use super::block_on;
-use crate::cli::{DrCommand, Globals};
+use crate::cmd::dr::args::DrCommand;
+use crate::cmd::runtime::block_on;
 use crate::component::dr::operations::region::open_all;
-use crate::error::{Exit, Failure, Reason};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
 

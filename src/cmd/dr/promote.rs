@@ -5,17 +5,19 @@ use std::time::Instant;
 use serde_json::json;
 
 use super::demote::{WAIT_SECONDS, follow, prepare_to_stop_writes};
-use crate::cli::PromoteArgs;
+use crate::base::shell::quote;
 use crate::cmd::consent;
-use crate::component::dr::config::slot_of_region;
+use crate::cmd::dr::args::PromoteArgs;
 use crate::component::dr::facts::Role;
-use crate::component::dr::operations::decision::{Promotion, next_epoch, plan_promotion, unlisted_regions};
+use crate::component::dr::operations::decision::{
+    Promotion, PromotionConsent, next_epoch, plan_promotion, unlisted_regions,
+};
 use crate::component::dr::operations::region::{Region, states};
-use crate::error::{Exit, Failure, Reason};
+use crate::inventory::product::dr::slot_of_region;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::sanitize::sanitize_line;
 use crate::report::size::format_bytes;
 use crate::report::ui::Ui;
-use crate::shell::quote;
 use crate::workspace::history_entry::HistoryEntry;
 
 pub(super) async fn run(
@@ -63,7 +65,8 @@ fn decide(target: &Region<'_>, others: &[Region<'_>], args: &PromoteArgs) -> Res
         return Err(Failure::new(Reason::Usage, format!("{unknown} is not another region"))
             .hint(format!("choose from {}", names.join(", "))));
     }
-    plan_promotion((target.name(), &target.state), &states(others), args)
+    let consent = PromotionConsent { fenced: args.fenced.clone(), accept_data_loss: args.accept_data_loss };
+    plan_promotion((target.name(), &target.state), &states(others), &consent)
         .map_err(|failure| others.iter().flat_map(Region::connection_errors).fold(failure, Failure::hint))
 }
 

@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use crate::component::dr::config::region_slot;
 use crate::component::dr::facts::{MemberState, Role, SlotState};
 use crate::component::dr::operations::region::Region;
 use crate::component::dr::status::{describe_lag, standby_problem};
-use crate::error::{Exit, Failure};
+use crate::inventory::product::dr::region_slot;
+use crate::report::error::{Exit, Failure};
 use crate::report::sanitize::sanitize_line;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;

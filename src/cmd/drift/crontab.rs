@@ -1,7 +1,7 @@
 //! Crontab entries: schedules for any interval, and quoting that survives cron.
 
-use crate::error::{Failure, Reason};
-use crate::shell::quote;
+use crate::base::shell::quote;
+use crate::report::error::{Failure, Reason};
 
 /// The maximum length of a crontab command. Debian's cron rejects a longer command.
 const MAX_COMMAND_BYTES: usize = 998;

@@ -6,15 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cmd::status::services;
-use crate::connection::connect;
-use crate::error::Failure;
 use crate::exec::{EventSink, HostResults, now, probe_all};
-use crate::expand::{Resource, needs};
 use crate::facts::Needs;
 use crate::plan::ObservedState;
-use crate::resource::Kind;
+use crate::playbook::expand::{Resource, needs};
+use crate::playbook::resource::Kind;
+use crate::report::error::Failure;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
 use crate::workspace::overrides::original_resources;
 
 /// The commands that the built-in versions of copied or patched playbooks run outside the sandbox.

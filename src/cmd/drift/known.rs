@@ -2,11 +2,11 @@
 
 use std::mem::take;
 
+use crate::base::wildcard::matches;
 use crate::inventory::{Date, Inventory, KnownDrift};
-use crate::renames::Renames;
+use crate::plan::renames::Renames;
 use crate::report::drift::{DriftFinding, DriftReport};
 use crate::report::problems::format_location;
-use crate::wildcard::matches;
 
 /// Moves the drift that a `[[drift.known]]` entry accepts on `today` from `report.drift` to `report.known`.
 ///

@@ -1,13 +1,13 @@
 //! Builds the phrases with which `drift-check` describes the differences of one resource.
 
-use crate::ledger::Ledger;
-use crate::pipeline::redacted_fields::redact_field;
+use crate::cmd::pipeline::redacted_fields::redact_field;
+use crate::plan::ledger::Ledger;
 use crate::plan::{Assessment, drifted_fields};
-use crate::redact::redact_text;
-use crate::resource::{
+use crate::playbook::resource::{
     Change, EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD, FieldChange, Fields, Kind, describe_differences,
     is_runtime_field, is_sensitive_field, parse_pending_action,
 };
+use crate::secrets::redact::redact_text;
 use crate::workspace::Workspace;
 
 /// Describes how the resource on the host differs from the last apply.

@@ -1,14 +1,13 @@
 //! Metrics of `drift-check --metrics`, for the textfile collector of `node_exporter`.
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::{fs, io};
 
-use crate::error::{Failure, Reason};
+use crate::base::replace::{parent_dir, replace_file};
 use crate::exec::now;
-use crate::replace::{parent_dir, replace_file};
 use crate::report::drift::DriftReport;
+use crate::report::error::{Failure, Reason};
 
 /// Writes the metrics of a report. `errors` counts the failures that limited the check.
 pub(crate) fn write(report: &DriftReport, errors: usize, file: &Path) -> Result<(), Failure> {

@@ -10,32 +10,35 @@ pub(crate) mod messages;
 pub(crate) mod metrics;
 pub(crate) mod notify;
 pub(crate) mod timer;
+pub(crate) mod args;
 
 use std::time::Instant;
 
-use super::{block_on, lock};
-use super::{print_failure, status};
-use crate::cli::{DriftCheckArgs, DriftCommand, Globals};
-use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
-use crate::expand::Resource;
-use crate::inventory::Date;
-use crate::pipeline::blame::ChangeExplainer;
-use crate::pipeline::describe::content_diff;
-use crate::pipeline::ownership;
-use crate::pipeline::ownership::describe_kept_orphans;
-use crate::pipeline::snapshot::{
+use super::{lock, print_failure, status};
+use crate::cmd::drift::args::{DriftCheckArgs, DriftCommand};
+use crate::cmd::pipeline::blame::ChangeExplainer;
+use crate::cmd::pipeline::describe::content_diff;
+use crate::cmd::pipeline::ownership;
+use crate::cmd::pipeline::ownership::describe_kept_orphans;
+use crate::cmd::pipeline::snapshot::{
     FetchedContents, add_and_probe_orphans, fetch_contents, managed_host_names, reachability_exit,
 };
+use crate::cmd::runtime::block_on;
+use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
+use crate::component::patroni::restart::PatroniRestart;
+use crate::inventory::Date;
 use crate::plan::{Assessment, DriftVerdict, ObservedState, Plan, Selection, drift_verdict};
-use crate::redact::redact_value;
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::{Kind, Unit, parse_pending_action, parse_pending_reason};
+use crate::report::Reporter;
+use crate::report::drift::{DriftFinding, DriftReport};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::report::{Reporter, drift::DriftFinding, drift::DriftReport};
-use crate::resource::{Kind, Unit, parse_pending_action, parse_pending_reason};
-use crate::workspace::Workspace;
+use crate::secrets::redact::redact_value;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::tolerant_load;
+use crate::workspace::{Workspace, tolerant_load};
 use messages::{describe_drift, describe_pending};
 use notify::Notifier;
 
@@ -321,7 +324,7 @@ fn outdated_services(plan: &Plan, observed: &ObservedState) -> impl Iterator<Ite
         let settings = || {
             let waiting =
                 pending_settings(&a.host, &observed.view.services.patroni).into_iter().map(format_setting);
-            matches!(a.kind, Kind::PatroniRestart(_)).then(|| waiting.collect::<Vec<_>>().join(", "))
+            a.kind.is::<PatroniRestart>().then(|| waiting.collect::<Vec<_>>().join(", "))
         };
         let action = parse_pending_action(configuration)?;
         let why = parse_pending_reason(configuration).map(str::to_owned).or_else(settings)?;

@@ -15,12 +15,12 @@ use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Failure, Reason};
+use crate::base::replace::replace_file;
 use crate::exec::now;
-use crate::replace::replace_file;
+use crate::playbook::resource::sha256;
 use crate::report::drift::DriftReport;
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::OutputStyle;
-use crate::resource::sha256;
 use crate::workspace::state_dir::inventory_state_dir_by_name;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);

@@ -4,18 +4,18 @@
 //! shell command, with the working directory and the environment variables that were used to send the test
 //! notification.
 
-use std::env;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, fs};
 
 use serde_json::json;
 
 use super::{crontab, metrics, notify};
-use crate::cli::{Globals, TimerArgs};
-use crate::error::{Exit, Failure, Reason};
+use crate::cmd::drift::args::TimerArgs;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
 use crate::report::ui::Ui;
+use crate::workspace::options::Globals;
 use crate::workspace::tolerant_load;
 
 const UNITS: &str = "/etc/systemd/system";
@@ -199,7 +199,8 @@ mod tests {
     use clap::Parser as _;
 
     use super::*;
-    use crate::cli::{Cli, Command, DriftCheckArgs, DriftCommand};
+    use crate::cmd::cli::{Cli, Command};
+    use crate::cmd::drift::args::{DriftCheckArgs, DriftCommand};
 
     #[test]
     fn relative_paths_become_absolute() {

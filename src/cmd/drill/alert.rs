@@ -6,15 +6,15 @@ use serde::Deserialize;
 use tokio::time::sleep;
 
 use super::scenario::DrillScenario;
-use crate::cli::Fault;
+use crate::cmd::drill::args::Fault;
 use crate::component::alertmanager::operations::MonitoringNodes;
-use crate::connection::connect;
-use crate::error::Failure;
 use crate::exec::Listener;
 use crate::facts::Needs;
 use crate::report::drill::DrillAlert;
+use crate::report::error::Failure;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
 
 /// The seconds after the fault within which a notification must be sent. A failover that no other alert
 /// explains is reported about two minutes after the fault.

@@ -7,16 +7,16 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use super::scenario::DrillScenario;
-use crate::cli::Fault;
+use crate::cmd::drill::args::Fault;
 use crate::component::patroni::operations::drill;
 use crate::component::pgbackrest::{
     MaintenanceResult, archive_wal_script, corrupt_backup_script, rows_at_restore_point_script,
 };
-use crate::connection::unlocked_hosts::UnlockedHosts;
-use crate::error::Failure;
 use crate::exec::Listener;
 use crate::report::drill::{DrillCheck, DrillTimeline};
+use crate::report::error::Failure;
 use crate::report::text::pluralize;
+use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 
 /// The timeout for reading or restoring a backup, long enough for terabytes over a slow link.
 const BACKUP_TIMEOUT: Duration = Duration::from_hours(48);

@@ -4,7 +4,7 @@ use std::iter;
 
 use clap::ValueEnum as _;
 
-use crate::cli::Fault;
+use crate::cmd::drill::args::Fault;
 use crate::inventory::Host;
 use crate::workspace::Workspace;
 

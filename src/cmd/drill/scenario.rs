@@ -2,13 +2,13 @@
 //! downtime.
 
 use super::faults;
-use crate::cli::Fault;
+use crate::cmd::drill::args::Fault;
 use crate::component::patroni::losses;
 use crate::component::patroni::operations::drill;
-use crate::error::{Failure, Reason};
-use crate::group::GroupId;
 use crate::inventory::Host;
 use crate::plan::ObservedState;
+use crate::playbook::group::GroupId;
+use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 
 /// The write downtime, in seconds, that is allowed for a fault that causes no failover.
@@ -198,7 +198,7 @@ mod tests {
 
     use super::*;
     use crate::cmd::tests::load_workspace;
-    use crate::component::patroni::facts::PatroniFact;
+    use crate::facts::services::patroni::PatroniFact;
     use crate::facts::{Fact, Facts};
 
     /// Returns a cluster with node2 as the primary, in which the members in `unhealthy` are still

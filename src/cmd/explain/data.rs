@@ -6,13 +6,13 @@ use serde::Serialize;
 use serde_json::Value as Json;
 
 use crate::cmd::data::status::unprotected_names;
-use crate::error::{Exit, Failure};
-use crate::expand::Store;
 use crate::inventory::Inventory;
+use crate::playbook::expand::Store;
+use crate::playbook::resource::Kind;
+use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
-use crate::resource::Kind;
 use crate::workspace::Workspace;
 
 const EVERYTHING: &str = "everything";

@@ -5,15 +5,14 @@ use std::sync::Arc;
 use minijinja::value::{Serde, Value};
 use serde_json::json;
 
-use crate::alias::deprecation_message;
-use crate::cli::Globals;
-use crate::error::{Exit, Failure, Reason};
+use crate::base::span::SourceLocation;
+use crate::inventory::alias::deprecation_message;
 use crate::inventory::{Catalog, Key, Schema, nearest};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::span::SourceLocation;
-use crate::workspace::Workspace;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::user_files;
+use crate::workspace::{Workspace, user_files};
 
 /// Prints the documentation of one inventory key, or of all keys in a table.
 pub(crate) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> Result<Exit, Failure> {

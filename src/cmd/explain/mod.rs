@@ -4,18 +4,20 @@
 mod data;
 pub(crate) mod keys;
 mod tuning;
+pub(crate) mod args;
 
 use serde_json::json;
 
 use super::html_file;
 use super::status::services;
-use crate::cli::{ExplainArgs, Globals, Topic};
-use crate::error::{Exit, Failure, Reason};
-use crate::registry::sections::{self, outcomes_without};
+use crate::cmd::explain::args::{ExplainArgs, Topic};
+use crate::component::registry::sections::{self, outcomes_without};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::faults::FaultsReport;
 use crate::report::host_loss::HostLossReport;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit, Failure> {

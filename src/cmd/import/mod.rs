@@ -3,21 +3,24 @@
 //! This directory has the prompts and the output. The work is in `component::postgres::operations::import`.
 
 mod output;
+pub(crate) mod args;
 
 use serde_json::json;
 
-use super::{block_on, consent, status};
-use crate::cli::{Globals, ImportCommand, ImportSourceArgs};
+use super::{consent, status};
+use crate::base::shell::quote;
+use crate::cmd::import::args::{ImportCommand, ImportSourceArgs};
+use crate::cmd::runtime::block_on;
 use crate::component::dr::operations::guards;
 use crate::component::postgres::operations::import::responses::ImportAssessment;
 use crate::component::postgres::operations::import::session::ImportSession;
 use crate::component::postgres::operations::import::source_url::check_source_url;
-use crate::error::{Exit, Failure, Reason};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::passphrase::prompt_for_secret;
 use crate::report::ui::Ui;
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::secrets::secret::Secret;
 use crate::workspace::Workspace;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::component::postgres::operations::import::responses::{
     ImportAssessment, ImportOutcome, ImportStatus,
 };
-use crate::error::Failure;
+use crate::report::error::Failure;
 use crate::report::size::format_bytes;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;

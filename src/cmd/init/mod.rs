@@ -2,6 +2,7 @@
 //! inventory.
 
 pub(crate) mod discovery;
+pub(crate) mod args;
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -12,17 +13,17 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use super::hosts;
-use crate::cli::{Globals, InitArgs};
-use crate::component::postgres::config::existing::ExistingSettings;
-use crate::error::{Exit, Failure, Reason};
+use crate::base::replace::parent_dir;
+use crate::cmd::init::args::InitArgs;
 use crate::facts::Facts;
+use crate::inventory::product::postgres::existing::ExistingSettings;
 use crate::inventory::{Cidr, InventoryDraft, Machine, Major};
-use crate::replace::parent_dir;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
-use crate::workspace::Workspace;
-use crate::workspace::operator_key;
+use crate::workspace::options::Globals;
 use crate::workspace::recovery_key::RecoveryKey;
+use crate::workspace::{Workspace, operator_key};
 
 /// The `.gitignore` entry that keeps unencrypted secrets out of git.
 const GITIGNORE_ENTRY: &str = "secrets.toml\n";
@@ -43,7 +44,9 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     check_recovery_recipient(&draft)?;
     let workspace = Workspace::from_draft(globals, &draft)?;
     let names = draft.all().map(|machine| machine.name.clone()).collect();
-    if hosts::trust(ui, &workspace, &crate::cli::TrustArgs { nodes: names, ..args.trust() })? != Exit::Clean {
+    if hosts::trust(ui, &workspace, &crate::cmd::hosts::args::TrustArgs { nodes: names, ..args.trust() })?
+        != Exit::Clean
+    {
         let message = "some nodes are unreachable: the inventory was not written";
         return Err(Failure::new(Reason::Unreachable, message));
     }

@@ -1,27 +1,30 @@
 //! The commands that send a request to Patroni: `switchover`, `restart`, `reinit` and
 //! `maintenance`.
 
+pub(crate) mod args;
+pub(crate) mod maintenance_timer;
+
 use std::time::{Duration, Instant};
 
 use super::node::candidates;
 use super::outage::handover;
-use super::{block_on, consent, status};
-use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
+use super::{consent, status};
+use crate::base::shell::quote;
+use crate::cmd::leader::args::{MaintenanceCommand, ReinitArgs, SwitchoverArgs};
+use crate::cmd::runtime::block_on;
 use crate::component::patroni::group::{ineligibility_reason, switchover_between};
 use crate::component::patroni::mount_guard;
-use crate::component::patroni::operations::maintenance_timer;
-use crate::connection::checkout::{self, UnlistedPolicy};
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
 use crate::exec::LockedHosts;
-use crate::group::{GroupId, Handover};
 use crate::plan::ObservedState;
+use crate::playbook::group::{GroupId, Handover};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::shell::quote;
-use crate::workspace::Workspace;
+use crate::workspace::connection::checkout::{self, UnlistedPolicy};
+use crate::workspace::connection::connect;
 use crate::workspace::history_entry::HistoryEntry;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::tolerant_load;
+use crate::workspace::{Workspace, tolerant_load};
 
 /// The timeout of a Patroni request. It is long because `reinit` copies all the data.
 const REQUEST_TIMEOUT: Duration = Duration::from_hours(48);

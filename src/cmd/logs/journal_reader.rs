@@ -6,9 +6,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::entry::{FIELDS, LogEntry};
-use crate::connection::connect::open_prober;
-use crate::shell::words;
+use crate::base::shell::words;
 use crate::transport::{OUTPUT_LIMIT, ProbeScript, Prober, SshTarget};
+use crate::workspace::connection::connect::open_prober;
 
 const PAGE_BYTES: usize = OUTPUT_LIMIT / 4;
 const PAGE_TIMEOUT: Duration = Duration::from_mins(1);

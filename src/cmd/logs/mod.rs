@@ -7,6 +7,7 @@
 mod entry;
 mod journal_reader;
 mod units;
+pub(crate) mod args;
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -18,15 +19,16 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::block_on;
-use crate::cli::{Globals, LogsArgs};
+use crate::cmd::logs::args::LogsArgs;
+use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::{TargetTime, cluster_zone};
-use crate::connection::targets::ssh_targets;
-use crate::error::{Exit, Failure, Reason};
 use crate::plan::{Selection, Selector};
-use crate::redact::redact_text;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::sanitize::{sanitize_line, sanitize_text};
 use crate::report::ui::Ui;
+use crate::secrets::redact::redact_text;
+use crate::workspace::connection::targets::ssh_targets;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
 use entry::LogEntry;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::journal_reader::LogSource;
-use crate::error::{Failure, Reason};
-use crate::expand::Resource;
-use crate::pipeline::snapshot::managed_host_names;
-use crate::resource::Kind;
+use crate::cmd::pipeline::snapshot::managed_host_names;
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::Kind;
+use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 
 /// The component name that selects the whole journal.

@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use super::leaving::LeavingNode;
-use crate::cli::{DrainArgs, Globals};
-use crate::cmd::block_on;
+use crate::cmd::node::args::DrainArgs;
 use crate::cmd::outage::Outage;
 use crate::cmd::outage::cluster_health::OutageKind;
-use crate::connection::checkout::{self, UnlistedPolicy};
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
+use crate::cmd::pipeline::snapshot::managed_host_names;
+use crate::cmd::runtime::block_on;
 use crate::inventory::Host;
-use crate::pipeline::snapshot::managed_host_names;
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::Workspace;
+use crate::workspace::connection::checkout::{self, UnlistedPolicy};
+use crate::workspace::connection::connect;
 use crate::workspace::history_entry::HistoryEntry;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::tolerant_load;
+use crate::workspace::{Workspace, tolerant_load};
 
 pub(crate) fn drain(ui: &Ui, globals: &Globals, args: &DrainArgs) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Required)?;

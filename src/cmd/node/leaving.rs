@@ -3,14 +3,14 @@
 use super::candidates;
 use crate::cmd::outage::cluster_health::{ClusterHealth, OutageKind};
 use crate::cmd::status;
-use crate::connection::connect;
-use crate::error::{Failure, Reason};
 use crate::exec::HostResults;
-use crate::group::{GroupId, Handover};
 use crate::inventory::Host;
+use crate::playbook::group::{GroupId, Handover};
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
 
 /// A node without which the cluster can run, and the observation that shows this.
 pub(super) struct LeavingNode<'a> {
@@ -80,7 +80,7 @@ mod tests {
 
     use super::*;
     use crate::cmd::tests::{TestProject, fake_probers, quiet_ui};
-    use crate::component::patroni::facts::PatroniFact;
+    use crate::facts::services::patroni::PatroniFact;
     use crate::facts::{Fact, Facts};
     use crate::plan::ObservedState;
     use crate::transport::fake::FakeConnection;

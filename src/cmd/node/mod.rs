@@ -6,17 +6,20 @@ pub(crate) mod candidates;
 pub(crate) mod drain;
 pub(crate) mod remove;
 mod leaving;
+pub(crate) mod args;
 
 use std::path::Path;
 use std::sync::Arc;
 
 use super::hosts;
-use crate::cli::{AddArgs, Globals, HostsCommand};
-use crate::error::{Exit, Failure, Reason};
+use crate::base::replace::replace_file;
+use crate::base::span::Source;
+use crate::cmd::hosts::args::HostsCommand;
+use crate::cmd::node::args::AddArgs;
 use crate::inventory::{Inventory, node_block};
-use crate::replace::replace_file;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::span::Source;
+use crate::workspace::options::Globals;
 use crate::workspace::user_files;
 
 pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Failure> {

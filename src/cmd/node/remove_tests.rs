@@ -6,8 +6,8 @@ use std::path::Path;
 use super::*;
 use crate::cmd::tests::{TestProject, converged_sections, fake_host_with, load_workspace, quiet_ui};
 use crate::facts::Facts;
-use crate::ledger::{Ledger, OwnedResource};
-use crate::resource::Change;
+use crate::plan::ledger::{Ledger, OwnedResource};
+use crate::playbook::resource::Change;
 
 #[test]
 fn other_pending_changes_are_listed() {

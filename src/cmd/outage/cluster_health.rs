@@ -1,23 +1,23 @@
 //! One observation of the cluster, and the rules that decide from it whether a node may go down.
 
 use super::running_backups;
+use crate::base::quorum::margin;
 use crate::cmd::status;
 use crate::cmd::status::services::placements;
 use crate::component::etcd::checks::is_pair;
 use crate::component::k3s::operations::drain::NodeDrain;
 use crate::component::patroni::operations::downtime;
 use crate::component::{nomad, sentinel};
-use crate::connection::connect;
-use crate::error::Failure;
 use crate::exec::HostResults;
 use crate::facts::Health;
-use crate::group::{GroupId, Handover, RefusalReason};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
-use crate::quorum::margin;
+use crate::playbook::group::{GroupId, Handover, RefusalReason};
+use crate::report::error::Failure;
 use crate::report::status::{ClusterStatus, KUBERNETES};
 use crate::transport::Prober;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
 
 /// The purpose of an outage, which decides how healthy the cluster must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

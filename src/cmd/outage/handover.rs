@@ -2,14 +2,15 @@
 
 use petgraph::graph::NodeIndex;
 
-use crate::error::{Failure, Reason};
+use crate::component::etcd::member::EtcdMember;
 use crate::exec::now;
-use crate::expand::Resource;
 use crate::facts::Facts;
-use crate::graph::GraphNode;
-use crate::group::{GroupId, Handover};
 use crate::plan::ObservedState;
-use crate::resource::{Kind, Script};
+use crate::plan::graph::GraphNode;
+use crate::playbook::expand::Resource;
+use crate::playbook::group::{GroupId, Handover};
+use crate::playbook::resource::Script;
+use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 
 /// Returns the resources of node `name`, in reverse start order.
@@ -43,7 +44,7 @@ pub(crate) fn handover_script(
     let script_of = |resource: &Resource| {
         let facts = observed.facts.get(resource.host()?).unwrap_or(&no_facts);
         let kind = resource.resolve(&workspace.renderer, workspace.secrets.as_deref(), facts, now()).ok()?;
-        let is_leader = !matches!(&kind, Kind::EtcdMember(member) if member.name != handover.from);
+        let is_leader = kind.downcast::<EtcdMember>().is_none_or(|member| member.name == handover.from);
         kind.manage().leader_transfer_script(&handover.from, &handover.to_id).filter(|_| is_leader)
     };
     let found = resources_in_stop_order(workspace, leader)

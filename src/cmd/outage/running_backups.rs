@@ -1,8 +1,8 @@
 //! Finds the backups and restore tests that the outage of a node or a switchover could abort.
 
+use crate::base::shell::words;
 use crate::facts::Fact;
 use crate::plan::ObservedState;
-use crate::shell::words;
 
 /// The patterns of the one-shot units. A unit on any node counts, because it may use the primary or a
 /// repository on the node that goes down.

@@ -7,12 +7,12 @@ use serde_json::json;
 use super::cluster_health::{ClusterHealth, OutageKind};
 use super::running_backups;
 use crate::cmd::tests::load_workspace;
-use crate::component::etcd::facts::{EtcdFact, EtcdRow};
-use crate::component::patroni::facts::PatroniFact;
 use crate::facts::group_member::{GroupMember, MemberFact};
+use crate::facts::services::etcd::{EtcdFact, EtcdRow};
+use crate::facts::services::patroni::PatroniFact;
 use crate::facts::{Fact, Facts};
 use crate::plan::ObservedState;
-use crate::resource::Kind;
+use crate::playbook::resource::Kind;
 use crate::workspace::Workspace;
 
 const DRAIN: OutageKind = OutageKind::Drain { allows_downtime: false };
@@ -133,7 +133,7 @@ fn every_backup_unit_of_the_examples_is_awaited() {
             let Some(unit) = file.path.strip_prefix("/etc/systemd/system/") else { continue };
             let is_backup = ["backup", "dump", "snapshot", "-test"].iter().any(|word| unit.contains(word));
             if is_backup && unit.ends_with(".service") {
-                let matches = |pattern: &&str| crate::wildcard::matches(pattern, unit);
+                let matches = |pattern: &&str| crate::base::wildcard::matches(pattern, unit);
                 assert!(running_backups::UNITS.iter().any(matches), "{unit}");
                 count += 1;
             }

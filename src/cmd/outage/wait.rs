@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use crate::error::{Failure, Reason};
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -9,26 +9,29 @@
 mod node_plan;
 mod node_state;
 mod rollout;
+pub(crate) mod args;
 
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use serde_json::json;
 
+use super::consent;
 use super::outage::Outage;
 use super::outage::cluster_health::{ClusterHealth, OutageKind};
-use super::{block_on, consent};
-use crate::cli::{Globals, PatchArgs};
-use crate::connection::checkout::{self, UnlistedPolicy};
-use crate::connection::connect::{self, HostConnections};
-use crate::error::{Exit, Failure, Reason};
+use crate::cmd::patch::args::PatchArgs;
+use crate::cmd::pipeline::snapshot::{managed_host_names, reachability_exit};
+use crate::cmd::runtime::block_on;
 use crate::inventory::Host;
-use crate::pipeline::snapshot::{managed_host_names, reachability_exit};
 use crate::plan::{ObservedState, Selection, Selector};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Connection;
 use crate::workspace::Workspace;
+use crate::workspace::connection::checkout::{self, UnlistedPolicy};
+use crate::workspace::connection::connect::{self, HostConnections};
 use crate::workspace::history_entry::HistoryEntry;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use node_plan::NodePlan;
 use node_state::{NodeState, PackageUpdate, inspect_script};

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use crate::base::shell::words;
 use crate::exec::held_units;
 use crate::plan::ObservedState;
-use crate::resource::{Kind, Package, Script};
-use crate::shell::words;
+use crate::playbook::resource::{Kind, Package, Script};
 use crate::workspace::Workspace;
 
 /// The TimescaleDB packages, which only `apply` updates. After such an update, a database rejects all

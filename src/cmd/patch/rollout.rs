@@ -10,9 +10,9 @@ use super::node_state::{install_script, node_script};
 use crate::cmd::outage::Outage;
 use crate::cmd::outage::cluster_health::ClusterHealth;
 use crate::cmd::outage::wait::Wait;
-use crate::error::{Exit, Failure, Reason};
 use crate::exec::{listen_for_stop_signals, wait_for_signals};
 use crate::inventory::Host;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
 
 /// The time limit for apt. It is generous, because stopping dpkg leaves packages half installed.

@@ -3,10 +3,10 @@
 use toml::{Table, Value};
 
 use super::shared::local_error;
-use crate::error::Failure;
+use crate::base::plain_file::without_bom;
+use crate::cmd::rehearse::sandbox::CACHE;
 use crate::inventory::{Host, Inventory};
-use crate::plain_file::without_bom;
-use crate::sandbox::CACHE;
+use crate::report::error::Failure;
 
 /// The tables that require an outside service, a download from a vendor, or nested containers.
 const OMITTED_TABLES: &str = "app backup_copy cloudflare cloudflare_dns compose consul coolify data_backup dns docker dr edge \

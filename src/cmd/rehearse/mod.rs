@@ -11,6 +11,8 @@ mod shared;
 mod staging;
 mod steps;
 mod write_load;
+pub(crate) mod args;
+pub(super) mod sandbox;
 
 use std::ffi::OsString;
 
@@ -18,15 +20,17 @@ use serde_json::json;
 
 use self::shared::{INVENTORY, PENDING_INVENTORY, local_error, passphrase_name, text_setting};
 use self::staging::Staging;
-use super::{backup, block_on};
-use crate::cli::{Fault, FaultSelection, Globals, RehearseArgs, RehearseCommand, SandboxArgs};
+use super::backup;
+use crate::cmd::drill::args::{Fault, FaultSelection};
+use crate::cmd::rehearse::args::{RehearseArgs, RehearseCommand, SandboxArgs};
+use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::newest_backup;
-use crate::error::{Exit, Failure, Reason};
 use crate::inventory::{self, Inventory};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::sandbox;
-use crate::secret::Secret;
+use crate::secrets::secret::Secret;
 use crate::workspace::Workspace;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::state_dir::recorded_runs;
 

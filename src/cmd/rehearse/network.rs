@@ -3,9 +3,9 @@
 use std::net::Ipv4Addr;
 
 use super::shared::local_error;
-use crate::error::Failure;
+use crate::cmd::rehearse::sandbox::SandboxHost;
 use crate::inventory::{Cidr, Inventory};
-use crate::sandbox::SandboxHost;
+use crate::report::error::Failure;
 
 /// The prefix length that is assumed if the inventory declares no subnet.
 const DEFAULT_PREFIX: u8 = 24;

@@ -1,6 +1,6 @@
 //! The file names and settings that both processes of a rehearsal use.
 
-use crate::error::{Failure, Reason};
+use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 
 /// The inventory of the copy. Its name differs from the user's, because its line numbers do.

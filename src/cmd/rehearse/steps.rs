@@ -9,13 +9,14 @@ use tokio::process::Command;
 
 use super::shared::{INVENTORY, PENDING_INVENTORY, local_error, passphrase_name, text_setting};
 use super::write_load;
-use crate::cli::{Globals, RehearseCommand};
-use crate::cmd::block_on;
-use crate::error::{Exit, Failure};
+use crate::base::shell::quote;
+use crate::cmd::rehearse::args::RehearseCommand;
+use crate::cmd::rehearse::sandbox::PAYLOAD_PATH;
+use crate::cmd::runtime::block_on;
+use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
-use crate::sandbox::PAYLOAD_PATH;
-use crate::shell::quote;
 use crate::workspace::Workspace;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];

@@ -8,15 +8,15 @@ use crate::cmd::drill::{not_writable_error, surviving_rows, wait_until_stable};
 use crate::cmd::status;
 use crate::component::patroni::operations::drill;
 use crate::component::postgres::operations::dsn;
-use crate::connection::checkout::UnlistedPolicy;
-use crate::connection::connect;
-use crate::connection::unlocked_hosts::UnlockedHosts;
-use crate::error::{Failure, Reason};
 use crate::exec::Listener;
-use crate::group::GroupId;
+use crate::playbook::group::GroupId;
 use crate::report::drill::DrillTimeline;
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::connection::checkout::UnlistedPolicy;
+use crate::workspace::connection::connect;
+use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 
 /// The time that the members have to become healthy, before and after the change.
 const SETTLE_SECONDS: f64 = 120.0;

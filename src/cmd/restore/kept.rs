@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::cli::RestoreArgs;
 use crate::cmd::consent;
+use crate::cmd::restore::args::RestoreArgs;
 use crate::component::pgbackrest::operations::session::Session;
 use crate::component::pgbackrest::operations::switch::Switch;
-use crate::error::{Exit, Failure, Reason};
+use crate::report::error::{Exit, Failure, Reason};
 
 /// Returns the data directories that restores have kept, oldest first. Each is given by the name under
 /// which it was kept and by the index of the member that holds it.

@@ -16,17 +16,19 @@
 mod temporary_instance;
 mod kept;
 mod replace;
+pub(crate) mod args;
 
 use super::backup::require_backup_hosts;
-use super::block_on;
-use crate::cli::{Globals, RestoreArgs};
+use crate::cmd::restore::args::RestoreArgs;
+use crate::cmd::runtime::block_on;
 use crate::component::dr::operations::guards;
 use crate::component::pgbackrest::Instance;
 use crate::component::pgbackrest::operations::resolve::Request;
 use crate::component::pgbackrest::operations::session::Session;
-use crate::error::{Exit, Failure, Reason};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {

@@ -5,14 +5,14 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::cli::RestoreArgs;
 use crate::cmd::consent;
+use crate::cmd::restore::args::RestoreArgs;
 use crate::component::pgbackrest::format_time;
 use crate::component::pgbackrest::operations::placement::{Placement, for_replacement};
 use crate::component::pgbackrest::operations::resolve::{Request, Resolved};
 use crate::component::pgbackrest::operations::session::Session;
 use crate::component::pgbackrest::operations::switch::Switch;
-use crate::error::{Exit, Failure};
+use crate::report::error::{Exit, Failure};
 
 /// The state of the paused recovery server.
 #[derive(Deserialize)]

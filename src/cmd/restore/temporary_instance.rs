@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::replace::Recovered;
-use crate::cli::RestoreArgs;
+use crate::cmd::restore::args::RestoreArgs;
 use crate::component::pgbackrest::operations::placement::for_side_restore;
 use crate::component::pgbackrest::operations::resolve::Request;
 use crate::component::pgbackrest::operations::session::Session;
-use crate::error::{Exit, Failure};
+use crate::report::error::{Exit, Failure};
 
 pub(super) async fn restore(
     session: &mut Session<'_>,

@@ -1,12 +1,12 @@
 //! `secrets set`, `secrets rotate` and `secrets rekey`. Each rewrites the secrets file atomically.
 
 use super::{LoadedSecrets, prompt, warn_about_weak_secrets};
-use crate::error::{Failure, Reason};
 use crate::exec::now;
 use crate::inventory::SecretName;
-use crate::pki::CertificateAuthority;
+use crate::report::error::{Failure, Reason};
 use crate::report::text::pluralize;
 use crate::report::ui::Ui;
+use crate::secrets::pki::CertificateAuthority;
 use crate::secrets::{CA_SECRET_NAME, Secrets, SecretsError, SecretsFileForm};
 
 pub(super) fn set(ui: &Ui, loaded: &LoadedSecrets, name: &str) -> Result<(), Failure> {

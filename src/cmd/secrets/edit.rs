@@ -12,11 +12,11 @@ use std::process::Stdio;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{LoadedSecrets, warn_about_weak_secrets};
-use crate::cmd::block_on;
-use crate::error::{Failure, Reason};
+use crate::cmd::runtime::block_on;
 use crate::inventory::SecretName;
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
-use crate::secret::Secret;
+use crate::secrets::secret::Secret;
 use crate::secrets::{BUILTIN_SECRETS, Secrets};
 
 /// The comment at the top of the file being edited.

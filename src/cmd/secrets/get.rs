@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::LoadedSecrets;
-use crate::error::{Failure, Reason};
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::CA_SECRET_NAME;
 use crate::workspace::external_secrets;

@@ -1,17 +1,16 @@
 //! `secrets init`: creates the secrets file, or encrypts an existing plaintext one.
 
-use crate::cli::Globals;
-use crate::cmd::block_on;
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
-use crate::expand::needs;
-use crate::pipeline::snapshot;
+use crate::cmd::pipeline::snapshot;
+use crate::cmd::runtime::block_on;
+use crate::playbook::expand::needs;
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::SecretsFileForm;
-use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{operator_key, recovery_key};
+use crate::workspace::{Workspace, operator_key, recovery_key};
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;

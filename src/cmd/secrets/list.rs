@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::LoadedSecrets;
-use crate::error::Failure;
 use crate::inventory::SecretReference;
+use crate::report::error::Failure;
 use crate::report::problems::format_location;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;

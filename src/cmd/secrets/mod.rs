@@ -13,16 +13,18 @@ mod init;
 mod list;
 mod prompt;
 mod recover;
+pub(crate) mod args;
 
 use std::fs::File;
 
 use serde_json::json;
 
-use crate::cli::{Globals, SecretsCommand};
-use crate::error::{Exit, Failure, Reason};
+use crate::cmd::secrets::args::SecretsCommand;
 use crate::inventory::{Inventory, nearest};
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsStore};
+use crate::workspace::options::Globals;
 
 use crate::workspace::{external_secrets, secrets_access};
 

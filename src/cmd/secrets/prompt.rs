@@ -4,8 +4,8 @@ use std::io::{self, IsTerminal as _, Read as _};
 
 use console::Term;
 
-use crate::error::{Failure, Reason};
-use crate::secret::Secret;
+use crate::report::error::{Failure, Reason};
+use crate::secrets::secret::Secret;
 
 /// The maximum length of a value in bytes.
 const MAX_VALUE_BYTES: u64 = 64 * 1024;

@@ -7,31 +7,31 @@ mod outages;
 pub(crate) mod reachability;
 pub(crate) mod services;
 mod watch;
+pub(crate) mod args;
 
 use std::collections::BTreeMap;
 
-use super::block_on;
-use crate::cli::Globals;
+use crate::cmd::pipeline::snapshot::reachability_exit;
+use crate::cmd::runtime::block_on;
 use crate::component::postgres::operations::dsn;
-use crate::connection::connect;
-use crate::error::{Exit, Failure};
+use crate::component::registry::sections::SECTIONS;
 use crate::exec::{EventSink, HostResults};
-use crate::expand::{Resource, needs};
 use crate::facts::{Facts, Health, Needs, View};
 use crate::inventory::Host;
-use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::ObservedState;
-use crate::registry::sections::SECTIONS;
+use crate::playbook::expand::{Resource, needs};
+use crate::playbook::resource::{ActualState, Kind, Unit, parse_pending_action, parse_pending_reason};
 use crate::report::Reporter;
 use crate::report::endpoint::EndpointStatus;
+use crate::report::error::{Exit, Failure};
 use crate::report::section::{HealthFindings, StatusContext};
 use crate::report::status::{ClusterStatus, HostStatus, ServiceStatus};
 use crate::report::ui::Ui;
-use crate::resource::{ActualState, Kind, Unit, parse_pending_action, parse_pending_reason};
 use crate::transport::Prober;
-use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::tolerant_load;
+use crate::workspace::{Workspace, tolerant_load};
 use disks::nearly_full_warnings;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool, watch: Option<u32>) -> Result<Exit, Failure> {

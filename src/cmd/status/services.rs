@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use super::reachability::endpoint;
 use crate::cmd::data;
 use crate::component::k3s::manifest::Manifest;
-use crate::expand::{Resource, Store};
+use crate::component::registry::sections;
+use crate::facts::reading::is_timeout;
 use crate::facts::{Fact, Facts, Health, Needs};
 use crate::plan::ObservedState;
-use crate::reading::is_timeout;
-use crate::registry::sections;
+use crate::playbook::expand::{Resource, Store};
+use crate::playbook::resource::{Kind, ResourceKind as _, Unit, UnitState};
 use crate::report::faults::ServicePlacement;
 use crate::report::status::{KUBERNETES, ServiceStatus};
-use crate::resource::{Kind, ResourceKind as _, Unit, UnitState};
 use crate::workspace::Workspace;
 
 /// The state of a unit whose health check had no result in time.
@@ -48,11 +48,9 @@ fn unit_resources(workspace: &Workspace) -> impl Iterator<Item = (&Resource, &st
 
 /// Returns each Kubernetes manifest, with its component and the nodes that can query it.
 fn manifests(workspace: &Workspace) -> impl Iterator<Item = (&str, &[String], &Manifest)> {
-    workspace.resources.iter().filter_map(|resource| match &resource.kind {
-        Kind::Manifest(manifest) => {
-            Some((resource.playbook.as_str(), resource.hosts.as_slice(), &**manifest))
-        }
-        _ => None,
+    workspace.resources.iter().filter_map(|resource| {
+        let manifest = resource.kind.downcast::<Manifest>()?;
+        Some((resource.playbook.as_str(), resource.hosts.as_slice(), manifest))
     })
 }
 

@@ -5,9 +5,9 @@ use std::fs;
 use super::saved::{FILE_EDITED, PACKAGE_GONE, SavedPlanFixture};
 use super::{TestProject, converged_sections, fake_host_with, fake_probers};
 use crate::cmd::drift::guards::observe;
-use crate::ledger::Ledger;
-use crate::pipeline::{ownership, saved};
+use crate::cmd::pipeline::{ownership, saved};
 use crate::plan::PlanPermissions;
+use crate::plan::ledger::Ledger;
 use crate::workspace::Workspace;
 
 /// Returns a ledger that has an orphaned data directory and does not own the existing `/etc/route`.

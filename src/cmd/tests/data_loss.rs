@@ -2,11 +2,11 @@
 
 use super::{TestProject, converged_sections, fake_host_with, fake_probers, quiet_ui};
 use crate::cmd::node::remove::describe_abandoned_stores;
-use crate::error::Reason;
-use crate::ledger::{Ledger, StoreRecord};
-use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, take_snapshot};
+use crate::cmd::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, take_snapshot};
 use crate::plan::PlanPermissions;
-use crate::resource::Change;
+use crate::plan::ledger::{Ledger, StoreRecord};
+use crate::playbook::resource::Change;
+use crate::report::error::Reason;
 
 const FIRST_STEP: &str = "[[step]]\nname    = \"packages\"";
 const GUARD_FAILS: (&str, &str) = ("checks", "NONCE item 0\n\nNONCE done 1");

@@ -6,10 +6,10 @@ use super::{TestProject, converged_sections, fake_host_with, fake_probers};
 use crate::cmd::drift::guards::observe;
 use crate::cmd::drift::{assess_drift, exit_status};
 use crate::cmd::lock::run_in_progress;
-use crate::error::Exit;
 use crate::exec::HostResults;
 use crate::plan::Selection;
 use crate::report::drift::DriftReport;
+use crate::report::error::Exit;
 use crate::transport::Prober;
 
 async fn check(project: &TestProject, reached: &HostResults<Prober>, trusted: bool) -> DriftReport {
@@ -229,8 +229,9 @@ async fn a_copied_playbook_is_trusted_only_for_its_unchanged_commands() {
     std::fs::write(dir.path().join("cluster.toml"), format!("{}{redis}", super::status::INVENTORY)).unwrap();
     std::fs::create_dir(dir.path().join("playbooks")).unwrap();
     for edited in commands {
-        let copy =
-            crate::builtin::text("playbooks/redis.toml").unwrap().replace(edited, &format!("{edited} x"));
+        let copy = crate::base::builtin::text("playbooks/redis.toml")
+            .unwrap()
+            .replace(edited, &format!("{edited} x"));
         std::fs::write(dir.path().join("playbooks/redis.toml"), copy).unwrap();
         let (workspace, host) =
             (super::load_workspace(dir.path().join("cluster.toml")), super::fake_host(&[]));

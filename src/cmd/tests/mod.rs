@@ -30,15 +30,15 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
-use crate::cli::{Color, Globals};
-use crate::connection::connect;
 use crate::exec::HostResults;
-use crate::ledger::Ledger;
+use crate::plan::ledger::Ledger;
 use crate::report::ui::{Ui, UiOptions};
 use crate::secrets::{DecryptionPaths, Secrets, SecretsStore};
 use crate::transport::fake::FakeConnection;
 use crate::transport::{Connection, Output, Prober};
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::{Color, Globals};
 use crate::workspace::secrets_access::SecretsAccess;
 
 const INVENTORY: &str = r#"[cluster]

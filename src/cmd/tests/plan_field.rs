@@ -1,8 +1,8 @@
 //! Tests of the diff of a single field in a plan.
 
 use super::TestProject;
-use crate::pipeline::describe::field_diff;
-use crate::resource::FieldChange;
+use crate::cmd::pipeline::describe::field_diff;
+use crate::playbook::resource::FieldChange;
 
 /// Changed fields are redacted like files: current secrets, earlier secrets and values that look like secrets
 /// are all hidden.

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 
 use super::{TestProject, quiet_ui};
-use crate::error::Reason;
 use crate::facts::Facts;
-use crate::ledger::Ledger;
-use crate::pki::CertificateAuthority;
 use crate::plan::ObservedState;
+use crate::plan::ledger::Ledger;
+use crate::report::error::Reason;
 use crate::report::ui::OutputStyle;
-use crate::secret::Secret;
 use crate::secrets::Secrets;
+use crate::secrets::pki::CertificateAuthority;
+use crate::secrets::secret::Secret;
 
 fn observed(ledgers: &[(&str, Option<&str>)], unreachable: &[&str]) -> ObservedState {
     let facts = |ledger: Option<&str>| Facts { ledger: ledger.map(str::to_owned), ..Facts::default() };

@@ -6,14 +6,14 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{load_workspace, quiet_ui};
+use crate::cmd::pipeline::snapshot::reachability_exit;
 use crate::cmd::status::{build_status, exit_and_text};
-use crate::component::etcd::facts::{EtcdFact, EtcdRow};
-use crate::component::patroni::facts::PatroniFact;
-use crate::error::Exit;
+use crate::facts::services::etcd::{EtcdFact, EtcdRow};
+use crate::facts::services::patroni::PatroniFact;
+use crate::facts::services::probes::ServiceFacts;
 use crate::facts::{Fact, Facts, Interface, UnitFact};
-use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::{self, ObservedState};
-use crate::registry::services::ServiceFacts;
+use crate::report::error::Exit;
 use crate::report::ui::OutputStyle;
 use crate::workspace::Workspace;
 

@@ -6,14 +6,14 @@ use std::fs;
 
 use super::load_workspace;
 use crate::cmd::status::build_status;
-use crate::component::etcd::facts::{EtcdFact, EtcdRow};
-use crate::component::k3s::facts::kubernetes::{CertificateTimes, KubernetesFact};
+use crate::facts::services::etcd::{EtcdFact, EtcdRow};
+use crate::facts::services::k3s::kubernetes::{CertificateTimes, KubernetesFact};
+use crate::facts::services::probes::ServiceFacts;
 use crate::facts::{Fact, Facts, Health};
-use crate::pki::{CertificateAuthority, LeafSpec};
 use crate::plan::{ObservedState, Unreachable};
-use crate::registry::services::ServiceFacts;
 use crate::report::status::ClusterStatus;
 use crate::report::ui::OutputStyle;
+use crate::secrets::pki::{CertificateAuthority, LeafSpec};
 
 const DAY: u64 = 86_400;
 /// The current time in these tests: 2026-12-21, as a Unix timestamp.

@@ -2,10 +2,10 @@
 
 use super::load_workspace;
 use crate::cmd::status::build_status;
-use crate::component::etcd::facts::{EtcdFact, EtcdRow};
+use crate::facts::services::etcd::{EtcdFact, EtcdRow};
+use crate::facts::services::probes::ServiceFacts;
 use crate::facts::{Fact, Facts, Interface};
 use crate::plan::ObservedState;
-use crate::registry::services::ServiceFacts;
 use crate::report::ui::OutputStyle;
 
 /// Returns the status text for three K3s servers, after `change` has modified the facts of each server.

@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use super::facts::{ROLE, SCRIPT};
-use crate::error::{Failure, Reason};
+use crate::base::shell::quote;
 use crate::inventory::Host;
-use crate::shell::quote;
+use crate::report::error::{Failure, Reason};
 use crate::transport::Connection;
 
 /// The timeout of one request. A test notification waits up to a minute for its receivers.

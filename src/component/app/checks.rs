@@ -1,10 +1,10 @@
 //! Validation of `[[app]]` that depends on where the applications run.
 
-use super::config::{DockerApp, cron_schedule, uses_cron};
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
+use crate::inventory::product::app::{DockerApp, cron_schedule, uses_cron};
 use crate::inventory::tables::DeclaredTable;
-use crate::problem::Problem;
 
 const CODE: &str = "HAC-E265";
 const KUBERNETES_ONLY: &[&str] = &[

@@ -4,5 +4,4 @@
 //! runs one container per node, which `templates/app/hacluster_app.py` releases and supervises.
 
 pub(crate) mod checks;
-pub(crate) mod config;
 pub(crate) mod status;

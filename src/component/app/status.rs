@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::config::DockerApp;
 use crate::facts::Needs;
+use crate::inventory::product::app::DockerApp;
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 

@@ -1,8 +1,8 @@
 //! Validation of Consul's datacenters.
 
 use super::config::servers_by_datacenter;
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 /// Requires an odd number of servers in each datacenter, and a primary datacenter that exists.
 pub(crate) fn datacenters(inventory: &Inventory) -> Vec<Problem> {

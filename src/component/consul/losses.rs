@@ -1,8 +1,8 @@
 //! The effect of lost hosts on Consul, for `explain faults`.
 
 use super::config::servers_by_datacenter;
+use crate::base::quorum::majority;
 use crate::inventory::Inventory;
-use crate::quorum::majority;
 use crate::report::faults::LossOutcome;
 
 pub(crate) fn single_loss(inventory: &Inventory) -> Option<LossOutcome> {

@@ -1,7 +1,7 @@
 //! Validation of `[docker]`.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 /// Rejects a container network that overlaps a LAN or a Kubernetes network, whose addresses Docker would
 /// route to its own bridge.

@@ -5,14 +5,14 @@ use std::path::Path;
 
 use serde_json::{Value as Json, json};
 
-use super::config::{
+use crate::base::problem::Problem;
+use crate::inventory::product::dr::{
     SLOT_PREFIX, is_delayed, is_initial_primary, is_region_file, members, other_regions, region_files,
     region_slot,
 };
-use crate::component::postgres::config::objects::PostgresInstance;
-use crate::component::postgres::config::server::Server;
+use crate::inventory::product::postgres::objects::PostgresInstance;
+use crate::inventory::product::postgres::server::Server;
 use crate::inventory::{Inventory, Tables};
-use crate::problem::Problem;
 
 /// PostgreSQL's limit for the name of a replication slot.
 const MAX_SLOT_NAME: usize = 63;

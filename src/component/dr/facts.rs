@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::config::SLOT_PREFIX;
-use crate::component::patroni::facts::PatroniView;
-use crate::component::postgres::facts::PostgresServer;
+use crate::base::shell::quote;
+use crate::facts::services::patroni::PatroniView;
+use crate::facts::services::postgres::PostgresServer;
 use crate::facts::{Fact, Facts};
 use crate::inventory::Tables;
-use crate::shell::quote;
+use crate::inventory::product::dr::SLOT_PREFIX;
 
 /// The port in the `standby_cluster` of a fenced region, on which no server listens.
 const FENCED_PORT: u16 = 1;
@@ -109,7 +109,7 @@ impl RegionState {
     pub(crate) fn new(tables: &Tables, facts: &BTreeMap<String, Facts>, patroni: &PatroniView) -> Self {
         let script = probe_script(tables);
         let mut state = Self { config: patroni.config.clone().unwrap_or_default(), ..Self::default() };
-        for host in super::config::members(tables) {
+        for host in crate::inventory::product::dr::members(tables) {
             let output = match facts.get(&host.name).and_then(|facts| facts.query_outputs.get(&script)) {
                 Some(Fact::Present(output)) => output.trim(),
                 _ => "",

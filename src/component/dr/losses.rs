@@ -1,6 +1,6 @@
 //! The effect of losing a node or the whole region, for `explain faults`.
 
-use super::config::{is_delayed, other_regions};
+use crate::inventory::product::dr::{is_delayed, other_regions};
 use crate::inventory::{FailureDomain, Inventory};
 use crate::report::domain_loss::{ComponentImpact, DomainLoss};
 use crate::report::faults::LossOutcome;

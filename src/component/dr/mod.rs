@@ -10,7 +10,6 @@
 //! positions are compared first.
 
 pub(crate) mod checks;
-pub(crate) mod config;
 pub(crate) mod facts;
 pub(crate) mod losses;
 pub(crate) mod operations;

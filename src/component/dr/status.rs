@@ -2,9 +2,9 @@
 
 use serde_json::{Map, json};
 
-use super::config::{other_regions, region_slot};
 use super::facts::{RegionState, Role, SlotState, probe_script};
 use crate::facts::Needs;
+use crate::inventory::product::dr::{other_regions, region_slot};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 use crate::report::size::format_bytes;

@@ -2,10 +2,10 @@
 
 use std::net::SocketAddrV4;
 
-use super::config::{HTTP_OPTIONS, Route};
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
-use crate::problem::Problem;
+use crate::inventory::product::edge::{HTTP_OPTIONS, Route};
 
 const CODE: &str = "HAC-E266";
 

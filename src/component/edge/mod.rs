@@ -4,5 +4,4 @@
 //! reads them back.
 
 pub(crate) mod checks;
-pub(crate) mod config;
 pub(crate) mod status;

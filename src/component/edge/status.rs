@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::config::Route;
 use crate::component::keepalived::status::VipStatus;
 use crate::facts::Needs;
+use crate::inventory::product::edge::Route;
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 

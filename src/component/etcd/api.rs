@@ -1,6 +1,6 @@
 //! The shell functions that call etcd's API, and the encoding of the passwords passed to them.
 
-use crate::secret::Secret;
+use crate::secrets::secret::Secret;
 
 pub(crate) const ETCD_API: &str = include_str!("api.sh");
 

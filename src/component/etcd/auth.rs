@@ -3,15 +3,15 @@
 use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
 
+use crate::base::shell::quote;
 use crate::component::etcd::api::{ETCD_API, json_quoted};
 use crate::component::etcd::password::{
     etcd_fingerprint_path, password_fingerprint, write_fingerprint_command,
 };
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, Fields, fields};
-use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
+use crate::playbook::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
+use crate::secrets::secret::Secret;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -96,7 +96,7 @@ impl ResourceKind for EtcdAuth {
             user = password(&self.user_password),
             ca = quote(&self.ca),
             identity = quote(&self.identity),
-            endpoints = crate::shell::words(self.endpoints.split_whitespace()),
+            endpoints = crate::base::shell::words(self.endpoints.split_whitespace()),
             permission = quote(&permission),
             name = quote(&self.user),
         ))

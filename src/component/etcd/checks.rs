@@ -1,7 +1,7 @@
 //! Inventory rules for the number, placement and timing of the etcd members.
 
+use crate::base::problem::Problem;
 use crate::inventory::{Host, Inventory};
-use crate::problem::Problem;
 
 pub(crate) fn single_node(inventory: &Inventory) -> Vec<Problem> {
     let votes = inventory.votes();

@@ -1,11 +1,11 @@
 //! The quorum and leadership rules of an etcd cluster. They apply both to Patroni's etcd and to the
 //! etcd embedded in K3s.
 
-use crate::component::etcd::facts::{EtcdRow, EtcdView};
+use crate::base::quorum::margin;
+use crate::facts::services::etcd::{EtcdRow, EtcdView};
 use crate::facts::{Health, View, VoteTally};
-use crate::group::member_summary::{MemberSummary, summarize_members};
-use crate::group::{Departures, Formation, Group, Handover, Refusal, RefusalReason};
-use crate::quorum::margin;
+use crate::playbook::group::member_summary::{MemberSummary, summarize_members};
+use crate::playbook::group::{Departures, Formation, Group, Handover, Refusal, RefusalReason};
 
 /// Returns the names of the members on `host`, restricted to `member` if it is given.
 fn members_on_host<'a>(

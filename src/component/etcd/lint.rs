@@ -1,7 +1,7 @@
 //! Linter for etcd's environment file. etcd has no validator and exits on an invalid setting.
 
-use crate::lint::Finding;
-use crate::lint::settings::{Setting, parse_environment};
+use crate::playbook::lint::Finding;
+use crate::playbook::lint::settings::{Setting, parse_environment};
 
 /// Integer settings and their minimum values.
 const INTEGERS: [(&str, u64); 7] = [

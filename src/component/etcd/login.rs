@@ -1,10 +1,10 @@
 //! Logs in to etcd as root, and resets the root password if it was lost with the secrets file.
 
+use crate::base::shell::{quote, words};
 use crate::component::etcd::api::{ETCD_API, json_lines};
-use crate::pki::{CertificateAuthority, LeafSpec};
-use crate::resource::{ResolveError, Resolver};
-use crate::secret::Secret;
-use crate::shell::{quote, words};
+use crate::playbook::resource::{ResolveError, Resolver};
+use crate::secrets::pki::{CertificateAuthority, LeafSpec};
+use crate::secrets::secret::Secret;
 
 const RESET_ROOT: &str = include_str!("reset_root.sh");
 

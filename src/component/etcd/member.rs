@@ -3,15 +3,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::etcd::facts::{EtcdEndpoint, EtcdRow, EtcdView};
+use crate::base::shell::quote;
 use crate::component::etcd::login::RootLogin;
 use crate::component::etcd::members::parse_members;
+use crate::facts::services::etcd::{EtcdEndpoint, EtcdRow, EtcdView};
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, FieldChange, Fields, fields};
-use crate::resource::file::sha256;
-use crate::resource::paths::parent_prerequisites;
-use crate::resource::{Prerequisite, ResolveError, Resolver, ResourceKind, Script};
-use crate::shell::quote;
+use crate::playbook::resource::change::{ActualState, Change, FieldChange, Fields, fields};
+use crate::playbook::resource::file::sha256;
+use crate::playbook::resource::paths::parent_prerequisites;
+use crate::playbook::resource::{Prerequisite, ResolveError, Resolver, ResourceKind, Script};
 
 /// The state of a member whose join was interrupted: it has data but no vote.
 const LEARNER: &str = "only learns";
@@ -89,7 +89,7 @@ impl EtcdMember {
 
     /// Returns the client URLs of the other members, quoted for the shell.
     fn other_endpoints(&self) -> String {
-        crate::shell::words(self.endpoints.split_whitespace().filter(|e| *e != self.client))
+        crate::base::shell::words(self.endpoints.split_whitespace().filter(|e| *e != self.client))
     }
 
     pub(crate) fn login_script(&self) -> String {

@@ -4,13 +4,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::etcd::facts::{EtcdRow, EtcdView};
+use crate::base::quorum::{majority, margin};
+use crate::base::shell::words;
 use crate::component::etcd::login::RootLogin;
+use crate::facts::services::etcd::{EtcdRow, EtcdView};
 use crate::facts::{Facts, Needs, View};
-use crate::quorum::{majority, margin};
-use crate::resource::change::{self, ActualState, Change, FieldChange, Fields, fields};
-use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
-use crate::shell::words;
+use crate::playbook::resource::change::{self, ActualState, Change, FieldChange, Fields, fields};
+use crate::playbook::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

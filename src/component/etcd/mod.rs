@@ -1,6 +1,6 @@
 //! Support for etcd: probes, quorum rules, membership and authentication.
 //!
-//! `facts` probes each member and combines the results into an `EtcdView`. `group` uses that view
+//! `facts::services::etcd` probes each member and combines the results into an `EtcdView`. `group` uses that view
 //! to decide when a member may be disrupted, and `status` reports it. K3s reuses all three for its
 //! embedded etcd.
 //!
@@ -14,8 +14,6 @@
 
 pub(crate) mod lint;
 pub(crate) mod checks;
-pub mod config;
-pub mod facts;
 pub(crate) mod api;
 pub mod auth;
 pub(crate) mod group;

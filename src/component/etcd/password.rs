@@ -5,16 +5,16 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::shell::quote;
 use crate::component::etcd::api::json_quoted;
 use crate::component::etcd::login::RootLogin;
 use crate::facts::{Fact, Facts, HOST_STATE_DIR, Needs, View};
-use crate::pki::CertificateAuthority;
-use crate::resource::change::{self, ActualState, Change, Fields, fields};
-use crate::resource::file::sha256;
-use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
-use crate::scram::hmac_hex;
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::playbook::resource::change::{self, ActualState, Change, Fields, fields};
+use crate::playbook::resource::file::sha256;
+use crate::playbook::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
+use crate::secrets::pki::CertificateAuthority;
+use crate::secrets::scram::hmac_hex;
+use crate::secrets::secret::Secret;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -22,7 +22,7 @@ pub struct EtcdPassword {
     pub user: String,
     /// The seconds to wait before the password change, so that clients can load the new password
     /// while their old login still works. Empty if the user has no other clients.
-    #[serde(default, deserialize_with = "crate::duration::seconds_template")]
+    #[serde(default, deserialize_with = "crate::base::duration::seconds_template")]
     pub delay: String,
     pub endpoints: String,
     pub ca: String,

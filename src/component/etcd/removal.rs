@@ -1,10 +1,10 @@
 //! Removal of an etcd member: it leaves the cluster, its unit stops, and its data is deleted.
 
+use crate::base::shell::quote;
 use crate::component::etcd::member::EtcdMember;
 use crate::facts::{Facts, View};
-use crate::resource::change::{ActualState, fields};
-use crate::resource::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
-use crate::shell::quote;
+use crate::playbook::resource::change::{ActualState, fields};
+use crate::playbook::resource::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 impl EtcdMember {
     /// Returns the state that is left of a member being removed: its data, or its entry in the

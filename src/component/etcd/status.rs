@@ -3,12 +3,12 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::base::quorum::{majority, margin};
 use crate::component::etcd::checks::is_pair;
-use crate::component::etcd::facts::{EtcdRow, EtcdView};
 use crate::component::etcd::group::{EtcdGroup, PATRONI_ETCD};
+use crate::facts::services::etcd::{EtcdRow, EtcdView};
 use crate::facts::{Health, VoteTally};
 use crate::inventory::Host;
-use crate::quorum::{majority, margin};
 use crate::report::section::{HealthFindings, LineSeverity, StatusContext, StatusSection};
 
 /// The vote count of an etcd cluster, as `status` reports it.
@@ -215,8 +215,8 @@ fn add_member_condition(condition: &mut HealthFindings, etcd: &EtcdView, name: &
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::component::etcd::facts::EtcdFact;
     use crate::facts::Fact;
+    use crate::facts::services::etcd::EtcdFact;
 
     #[test]
     fn running_members_are_alive_when_the_quorum_is_lost() {

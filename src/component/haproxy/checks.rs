@@ -5,10 +5,10 @@
 
 use std::net::Ipv4Addr;
 
-use crate::component::postgres::config::objects::{HbaType, PostgresHba, PostgresInstance};
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
+use crate::inventory::product::postgres::objects::{HbaType, PostgresHba, PostgresInstance};
 use crate::inventory::value::address::Cidr;
-use crate::problem::Problem;
 
 pub(crate) fn unenforced_rules(inventory: &Inventory) -> Vec<Problem> {
     if !inventory.enabled_components().any(|component| component.name == "haproxy") {

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use crate::lint::Finding;
-use crate::lint::settings::{Setting, parse_directives};
+use crate::playbook::lint::Finding;
+use crate::playbook::lint::settings::{Setting, parse_directives};
 
 const TIMEOUTS: [&str; 3] = ["connect", "client", "server"];
 

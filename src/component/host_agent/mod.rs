@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use crate::shell::words;
+use crate::base::shell::words;
 
 /// Embeds the Python modules `PACKAGE/NAME.py`, relative to the calling file, with their full names.
 macro_rules! python_modules {

@@ -1,7 +1,7 @@
 //! Inventory rules for the ingress.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 pub(crate) fn single_ingress_replica(inventory: &Inventory) -> Vec<Problem> {
     let replicas = inventory.ingress.replicas;

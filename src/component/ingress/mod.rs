@@ -1,6 +1,5 @@
-//! Support for the Kubernetes ingress, which playbooks install. This module defines the `[ingress]`
-//! table and its rules, and reports the ingress VIP and certificate in `status`.
+//! Support for the Kubernetes ingress, which playbooks install. This module validates the `[ingress]`
+//! table, and reports the ingress VIP and certificate in `status`.
 
 pub(crate) mod checks;
-pub mod config;
 pub(crate) mod status;

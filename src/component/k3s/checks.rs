@@ -1,10 +1,9 @@
 //! Inventory rules for the K3s servers, their roles and their networks.
 
-use crate::inventory::Host;
-use crate::inventory::Inventory;
+use crate::base::problem::Problem;
 use crate::inventory::component::is_enabled;
 use crate::inventory::role::IN_KUBERNETES;
-use crate::problem::Problem;
+use crate::inventory::{Host, Inventory};
 
 pub(crate) fn even_k3s_servers(inventory: &Inventory) -> Vec<Problem> {
     let servers = inventory.hosts().iter().filter(|host| host.has("k3s")).count();

@@ -1,8 +1,8 @@
 //! The group of K3s servers, which follows the quorum rules of their embedded etcd.
 
 use crate::component::etcd::group::EtcdGroup;
-use crate::component::k3s::facts::K3S_ETCD;
-use crate::group::Formation;
+use crate::facts::services::k3s::K3S_ETCD;
+use crate::playbook::group::Formation;
 
 /// The K3s group. Servers join one at a time, because etcd allows only one learner.
 pub(crate) const K3S: EtcdGroup = EtcdGroup {

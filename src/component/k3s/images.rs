@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::shell::{quote, words};
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{self, ActualState, Change, Fields};
-use crate::resource::{
+use crate::playbook::resource::change::{self, ActualState, Change, Fields};
+use crate::playbook::resource::{
     BundleFile, File, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver,
     ResourceKind, Script,
 };
-use crate::secret::Secret;
-use crate::shell::{quote, words};
+use crate::secrets::secret::Secret;
 
 const FUNCTIONS: &str = include_str!("images.sh");
 /// The directory from which K3s imports images. The kubelet never garbage-collects these images.
@@ -46,12 +46,6 @@ impl Images {
         format!("{IMAGES_DIR}/{}.txt", self.name)
     }
 
-    /// Records which of the image archives are among the offline bundle's files.
-    pub fn record_bundled(&mut self, bundle_files: &BTreeSet<String>) {
-        let files = |image: &String| ARCHITECTURES.map(|(arch, _)| image_archive_name(image, arch));
-        self.bundled = self.list.iter().flat_map(files).filter(|file| bundle_files.contains(file)).collect();
-    }
-
     fn list_file(&self) -> File {
         let lines: String = self.list.iter().map(|image| format!("{image}\n")).collect();
         File { text: Some(Secret::new(lines)), ..File::literal(&self.path(), "") }
@@ -78,6 +72,11 @@ impl Images {
 }
 
 impl ResourceKind for Images {
+    fn record_bundled(&mut self, bundle_files: &BTreeSet<String>) {
+        let files = |image: &String| ARCHITECTURES.map(|(arch, _)| image_archive_name(image, arch));
+        self.bundled = self.list.iter().flat_map(files).filter(|file| bundle_files.contains(file)).collect();
+    }
+
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -161,7 +160,7 @@ impl Removable for Images {
 mod tests {
     use super::*;
     use crate::facts::{PathFact, PathType};
-    use crate::resource::FieldChange;
+    use crate::playbook::resource::FieldChange;
 
     const TRAEFIK: &str = "docker.io/library/traefik:v3.7.15";
     const FILE: &str = "docker.io+library+traefik=v3.7.15.x86_64.tar";
@@ -186,7 +185,7 @@ mod tests {
             Images { name: "ingress".to_owned(), list: vec![TRAEFIK.to_owned()], bundled: BTreeSet::new() };
         let (mut host, view) = (Facts::default(), View::default());
         add_file(&mut host, &images.path());
-        let listed = crate::resource::sha256(&format!("{TRAEFIK}\n"));
+        let listed = crate::playbook::resource::sha256(&format!("{TRAEFIK}\n"));
         host.hashes.insert(images.path().into(), Fact::Present(listed));
         assert_eq!(images.diff(&host, &view), Change::None);
 

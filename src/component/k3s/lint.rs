@@ -1,8 +1,10 @@
 //! Linter for Kubernetes manifests. It checks that each YAML document has the fields that all objects
 //! require, but does not know the schemas of individual kinds.
 
-use crate::lint::Finding;
-use crate::lint::yaml::parse;
+use crate::playbook::lint::yaml::parse;
+use crate::playbook::lint::{Finding, Lint};
+
+pub(crate) const KUBERNETES: Lint = Lint::new("kubernetes", |text, _| check(text));
 
 pub(crate) fn check(text: &str) -> Vec<Finding> {
     split_documents(text)

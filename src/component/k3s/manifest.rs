@@ -3,14 +3,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::objects;
+use crate::base::shell::quote;
 use crate::facts::{Fact, Facts, Health, Needs, View};
-use crate::registry::linters::Lint;
-use crate::resource::change::{ActualState, Change, Fields, fields};
-use crate::resource::{
+use crate::playbook::lint::Lint;
+use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
+use crate::playbook::resource::{
     DiffPart, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script, sha256,
 };
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::secrets::secret::Secret;
 
 const FUNCTIONS: &str = include_str!("manifest.sh");
 /// The value of the `objects` field if no object was modified since it was applied.
@@ -34,7 +34,7 @@ pub struct Manifest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replace: Option<Replacement>,
     /// The seconds that pods may take to become ready. Pulling images can be slow.
-    #[serde(default = "ready_timeout", deserialize_with = "crate::duration::seconds")]
+    #[serde(default = "ready_timeout", deserialize_with = "crate::base::duration::seconds")]
     pub ready_timeout: u32,
     /// Whether the manifest counts as applied only once its pods are ready. `status` reports the
     /// pods in either case.
@@ -185,7 +185,7 @@ impl ResourceKind for Manifest {
         if let Some(path) = self.path.as_ref().filter(|_| self.digest.is_none()) {
             return Change::Late(format!("{path} does not exist yet"));
         }
-        crate::resource::change::compare(self.desired_state(), self.actual_state(host, cluster))
+        crate::playbook::resource::change::compare(self.desired_state(), self.actual_state(host, cluster))
     }
 
     fn diff_query(&self) -> Option<(String, Secret)> {
@@ -249,7 +249,7 @@ impl ResourceKind for Manifest {
     }
 
     fn linted_content(&self) -> Option<(Lint, &Secret, Option<&str>)> {
-        Some((Lint::Kubernetes, self.text.as_ref()?, self.template.as_deref()))
+        Some((super::lint::KUBERNETES, self.text.as_ref()?, self.template.as_deref()))
     }
 
     /// Returns the fields that the ledger needs for a removal. The list of the manifest's objects

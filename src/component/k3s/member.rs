@@ -3,14 +3,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::etcd::facts::EtcdView;
+use crate::base::shell::quote;
 use crate::component::etcd::members::parse_members;
-use crate::component::k3s::facts::K3sEndpoint;
+use crate::facts::services::etcd::EtcdView;
+use crate::facts::services::k3s::K3sEndpoint;
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, FieldChange, Fields, fields};
-use crate::resource::paths::parent_prerequisites;
-use crate::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
-use crate::shell::quote;
+use crate::playbook::resource::change::{ActualState, Change, FieldChange, Fields, fields};
+use crate::playbook::resource::paths::parent_prerequisites;
+use crate::playbook::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 /// The file that configures a server without data to bootstrap or join.
 const BOOTSTRAP_FILE: &str = "/run/hacluster/k3s.initial";

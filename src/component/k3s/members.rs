@@ -3,14 +3,14 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::quorum::majority;
+use crate::base::shell::{quote, words};
 use crate::component::etcd::api::ETCD_API;
-use crate::component::etcd::facts::EtcdRow;
 use crate::component::etcd::members::parse_members;
+use crate::facts::services::etcd::EtcdRow;
 use crate::facts::{Facts, Needs, View};
-use crate::quorum::majority;
-use crate::resource::change::{ActualState, Change, FieldChange, Fields, fields};
-use crate::resource::{Removable, RemovalPolicy, ResourceKind, Script};
-use crate::shell::{quote, words};
+use crate::playbook::resource::change::{ActualState, Change, FieldChange, Fields, fields};
+use crate::playbook::resource::{Removable, RemovalPolicy, ResourceKind, Script};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,6 +1,6 @@
 //! Support for K3s: its servers, their embedded etcd, and the objects deployed to Kubernetes.
 //!
-//! `facts` probes each server's etcd member and API. The result is an `EtcdView`, so the quorum
+//! `facts::services::k3s` probes each server's etcd member and API. The result is an `EtcdView`, so the quorum
 //! rules and most of the status report are shared with `etcd`. A server is healthy only if both its
 //! etcd member and its API are.
 //!
@@ -11,8 +11,6 @@
 
 pub(crate) mod lint;
 pub(crate) mod checks;
-pub mod config;
-pub mod facts;
 pub(crate) mod group;
 pub mod images;
 pub(crate) mod kubeconfig;

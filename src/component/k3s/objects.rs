@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::manual_edits::without_manual_edits;
-use crate::redact::redact_text;
-use crate::resource::change::{ActualState, Change, DiffPart, FieldChange, Fields, compare_exact};
+use crate::playbook::resource::change::{ActualState, Change, DiffPart, FieldChange, Fields, compare_exact};
+use crate::secrets::redact::redact_text;
 
 const FIELD_MANAGER: &str = "hacluster";
 /// The fields to omit from a diff: those that the API server maintains, and the annotation of

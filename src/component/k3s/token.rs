@@ -6,13 +6,13 @@
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::component::rest::curl_quoted;
+use crate::base::shell::quote;
+use crate::facts::services::rest::curl_quoted;
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{self, ActualState, Change, Fields, fields};
-use crate::resource::file::sha256;
-use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::playbook::resource::change::{self, ActualState, Change, Fields, fields};
+use crate::playbook::resource::file::sha256;
+use crate::playbook::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
+use crate::secrets::secret::Secret;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

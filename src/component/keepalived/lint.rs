@@ -1,8 +1,8 @@
 //! Linter for `keepalived.conf`. It finds mistakes that `keepalived -t` accepts or can only detect on the
 //! node.
 
-use crate::lint::Finding;
-use crate::lint::blocks::{Block, parse};
+use crate::playbook::lint::Finding;
+use crate::playbook::lint::blocks::{Block, parse};
 
 /// A lint rule: the keyword of the blocks that it applies to, a check and a hint. The check receives the
 /// block and the root of the file, and returns a message if the block is invalid.

@@ -2,8 +2,8 @@
 
 use std::net::Ipv4Addr;
 
+use crate::base::problem::Problem;
 use crate::inventory::{AddressRange, Cidr, Inventory};
-use crate::problem::Problem;
 
 use crate::inventory::check::free::{is_subnet_wrong, machines};
 

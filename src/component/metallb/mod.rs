@@ -1,5 +1,4 @@
 //! Support for MetalLB, which assigns addresses to Kubernetes services. Playbooks install MetalLB,
-//! and this module defines the `[metallb]` table and its rules.
+//! and this module validates the `[metallb]` table.
 
 pub(crate) mod checks;
-pub mod config;

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::shell::quote;
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, FieldChange, Fields, fields};
-use crate::resource::{
+use crate::playbook::resource::change::{ActualState, Change, FieldChange, Fields, fields};
+use crate::playbook::resource::{
     DiffPart, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script, sha256,
 };
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::secrets::secret::Secret;
 
 pub(super) const PROGRAM: &str = "/usr/local/sbin/hacluster-nomad";
 const GROUP: &str = "nomad";

@@ -2,7 +2,7 @@
 
 use super::job::PROGRAM;
 use crate::inventory::{Host, Inventory};
-use crate::resource::Script;
+use crate::playbook::resource::Script;
 
 /// Returns the script that moves the allocations off `host`, if the host is a client.
 pub(crate) fn drain_script(inventory: &Inventory, host: &Host) -> Option<Script> {

@@ -6,11 +6,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use data_encoding::BASE64;
 use serde_json::Value;
 
-use super::config::{
+use crate::base::problem::Problem;
+use crate::inventory::product::overlay::{
     NO_ENDPOINT, Overlay, TAILSCALE, WIREGUARD, declared_endpoint, endpoint, parse_endpoint,
 };
 use crate::inventory::{Cidr, Host, Inventory, Node};
-use crate::problem::Problem;
 
 const CODE: &str = "HAC-E310";
 

@@ -7,7 +7,7 @@ use curve25519_dalek::MontgomeryPoint;
 use curve25519_dalek::scalar::clamp_integer;
 use data_encoding::BASE64;
 
-use crate::scram::hmac;
+use crate::secrets::scram::hmac;
 
 fn derive(seed: &str, node: &str) -> [u8; 32] {
     clamp_integer(hmac(seed.as_bytes(), format!("wireguard {node}").as_bytes()))

@@ -4,6 +4,5 @@
 //! `ssh_host`, which is always outside the overlay, so that a faulty overlay can be repaired.
 
 pub(crate) mod checks;
-pub(crate) mod config;
 pub(crate) mod keys;
 pub(crate) mod status;

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::config::Overlay;
 use crate::facts::Needs;
+use crate::inventory::product::overlay::Overlay;
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 

@@ -1,9 +1,9 @@
 //! Finds the Patroni cluster's problems for `status`, and the parts of its state that could not be
 //! determined.
 
-use super::facts::is_leader;
 use super::promotion_hook;
 use super::synchronous::SynchronousSettings;
+use crate::facts::services::patroni::is_leader;
 use crate::facts::{Health, ObservedHealth};
 use crate::inventory::Host;
 use crate::report::section::{HealthFindings, StatusContext};

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::resource::Fields;
+use crate::playbook::resource::Fields;
 
 /// The prefix of the PostgreSQL parameters. hacluster manages this table as a whole and removes
 /// undeclared entries.

@@ -3,12 +3,12 @@
 use serde_json::Value;
 
 use super::dynamic_config::PatroniConfig;
-use crate::component::postgres::config::extensions::lists_library;
-use crate::component::postgres::config::server::PRELOAD;
-use crate::resource::Script;
-use crate::resource::change::Change;
-use crate::resource::rollback::ChangeDryRun;
-use crate::shell::quote;
+use crate::base::shell::quote;
+use crate::inventory::product::postgres::extensions::lists_library;
+use crate::inventory::product::postgres::server::PRELOAD;
+use crate::playbook::resource::Script;
+use crate::playbook::resource::change::Change;
+use crate::playbook::resource::rollback::ChangeDryRun;
 
 const DRY_RUN_FUNCTIONS: &str = include_str!("dry_run.sh");
 /// The extensions that make ordinary statements fail if their library is not preloaded.

@@ -7,18 +7,18 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::base::problem::{Problem, Problems};
+use crate::base::shell::quote;
+use crate::base::span::Source;
 use crate::component::patroni::dotted::{PARAMETERS, flatten_pair, set_leaf};
-use crate::component::patroni::facts::PatroniEndpoint;
 use crate::component::patroni::rest::{PATRONI_API, PatroniClient};
 use crate::component::postgres::restart_settings::needs_restart;
+use crate::facts::services::patroni::PatroniEndpoint;
 use crate::facts::{Facts, Needs, View};
-use crate::problem::{Problem, Problems};
-use crate::resource::change::{self, ActualState, Change, FieldChange, Fields};
-use crate::resource::rollback::{ChangeDryRun, Repair, UnverifiedChange};
-use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
-use crate::secret::Secret;
-use crate::shell::quote;
-use crate::span::Source;
+use crate::playbook::resource::change::{self, ActualState, Change, FieldChange, Fields};
+use crate::playbook::resource::rollback::{ChangeDryRun, Repair, UnverifiedChange};
+use crate::playbook::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
+use crate::secrets::secret::Secret;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use super::pending_setting::{PendingSetting, pending_settings};
 use super::synchronous::{SynchronousSettings, is_synchronous_standby};
-use crate::component::patroni::facts::{PatroniRow, PatroniView};
+use crate::facts::services::patroni::{PatroniRow, PatroniView};
 use crate::facts::{Health, View};
-use crate::group::member_summary::{MemberSummary, summarize_members};
-use crate::group::{Departures, Formation, Group, Handover, HandoverHooks, Refusal, RefusalReason};
+use crate::playbook::group::member_summary::{MemberSummary, summarize_members};
+use crate::playbook::group::{Departures, Formation, Group, Handover, HandoverHooks, Refusal, RefusalReason};
 
 /// The measured effect of a switchover on clients.
 const SWITCHOVER_IMPACT: &str = "writes stop for about 1 s";

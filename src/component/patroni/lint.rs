@@ -1,8 +1,8 @@
 //! Linter for Patroni's configuration file. It finds mistakes that Patroni's validator accepts: values out
 //! of range, inconsistent timeouts and unknown sections.
 
-use crate::lint::Finding;
-use crate::lint::yaml::{Node, Value, parse};
+use crate::playbook::lint::Finding;
+use crate::playbook::lint::yaml::{Node, Value, parse};
 
 const SECTIONS: [&str; 20] = [
     "scope",

@@ -1,6 +1,6 @@
 //! Support for Patroni: probes, leadership rules, dynamic configuration and PostgreSQL restarts.
 //!
-//! `facts` probes each member's REST API and combines the results into a `PatroniView`. `group`
+//! `facts::services::patroni` probes each member's REST API and combines the results into a `PatroniView`. `group`
 //! uses that view to decide when a member may be disrupted and which standby takes over.
 //!
 //! The `patroni_config` resource kind changes the dynamic configuration. Parameter changes are
@@ -19,7 +19,6 @@
 pub(crate) mod lint;
 pub(crate) mod checks;
 pub mod dynamic_config;
-pub mod facts;
 pub(crate) mod operations;
 pub mod restart_sequence;
 pub(crate) mod dotted;

@@ -1,6 +1,6 @@
 //! Protection for a data directory that is a mount point.
 
-use crate::shell::quote;
+use crate::base::shell::quote;
 
 const SCRIPT: &str = include_str!("mount_guard.sh");
 

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::component::patroni::facts::PatroniView;
 use crate::component::postgres::restart_settings::standby_limit_default;
+use crate::facts::services::patroni::PatroniView;
 
 /// A changed setting that takes effect when the member restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]

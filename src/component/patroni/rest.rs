@@ -1,9 +1,9 @@
 //! Builds authenticated requests to Patroni's REST API. They use a client certificate and a
 //! password, which curl reads from standard input.
 
-use crate::component::rest::curl_quoted;
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::base::shell::quote;
+use crate::facts::services::rest::curl_quoted;
+use crate::secrets::secret::Secret;
 
 /// The shell functions that query the state of members.
 pub(crate) const PATRONI_API: &str = include_str!("api.sh");

@@ -4,17 +4,19 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::component::patroni::facts::PatroniEndpoint;
+use crate::base::shell::quote;
 use crate::component::patroni::rest::{PATRONI_API, PatroniClient};
-use crate::component::postgres::facts::PostgresServer;
+use crate::facts::services::patroni::PatroniEndpoint;
+use crate::facts::services::postgres::PostgresServer;
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{
+use crate::playbook::resource::change::{
     ActualState, Change, Fields, fields, format_pending_action, parse_pending_reason,
 };
-use crate::resource::package_update::update_restart_reason;
-use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script, Unit};
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::playbook::resource::package_update::update_restart_reason;
+use crate::playbook::resource::{
+    Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script, Unit,
+};
+use crate::secrets::secret::Secret;
 
 /// The timeout for a restart. The shutdown checkpoint can take minutes on slow disks.
 const RESTART_SECONDS: u32 = 500;

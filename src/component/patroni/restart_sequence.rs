@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
 use crate::component::postgres::restart_settings::standby_limit_default;
 use crate::facts::View;
-use crate::group::{GroupId, Handover};
+use crate::playbook::group::{GroupId, Handover};
 
 /// One step of a rolling restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -144,7 +144,7 @@ fn simulate_switchover(view: &mut View, host: &str, to: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::component::postgres::facts::RuntimeConfig;
+    use crate::facts::services::postgres::RuntimeConfig;
 
     /// A change is compared with the running value, because the previous value in etcd may never
     /// have taken effect.

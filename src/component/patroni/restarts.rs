@@ -2,16 +2,17 @@
 //! output.
 
 use super::dynamic_config::PatroniConfig;
-use crate::component::patroni::facts::PatroniRow;
 use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
+use crate::component::patroni::restart::PatroniRestart;
 use crate::component::patroni::restart_sequence::{RestartStep, assume_settings, simulate_restarts};
 use crate::component::postgres::restart_settings::{needs_restart, standby_limit_default};
 use crate::component::postgres::runtime_config::PostgresRuntimeConfig;
-use crate::expand::Resource;
+use crate::facts::services::patroni::PatroniRow;
 use crate::facts::{Health, View};
-use crate::group::{GroupId, Handover};
 use crate::plan::{Assessment, Plan, RestartPredictor, package_updates};
-use crate::resource::{Change, FieldChange, Kind};
+use crate::playbook::expand::Resource;
+use crate::playbook::group::{GroupId, Handover};
+use crate::playbook::resource::{Change, FieldChange, Kind};
 
 /// The restarts of PostgreSQL, which Patroni performs.
 pub(crate) struct PostgresRestarts;
@@ -20,13 +21,11 @@ impl RestartPredictor for PostgresRestarts {
     /// Adjusts the planned change of a server to account for the Patroni configuration change that
     /// comes earlier in the plan.
     fn predict_config_effects(&self, assessment: &mut Assessment, plan: &Plan, view: &View) {
-        match assessment.kind {
-            Kind::PatroniRestart(_) => predict_pending_restart(assessment, plan, view),
-            Kind::PostgresRuntimeConfig(_) => {
-                accept_previous_settings(assessment, plan);
-                defer_runtime_check(assessment, plan, view);
-            }
-            _ => {}
+        if assessment.kind.is::<PatroniRestart>() {
+            predict_pending_restart(assessment, plan, view);
+        } else if assessment.kind.is::<PostgresRuntimeConfig>() {
+            accept_previous_settings(assessment, plan);
+            defer_runtime_check(assessment, plan, view);
         }
     }
 
@@ -42,7 +41,7 @@ impl RestartPredictor for PostgresRestarts {
         resources: &[Resource],
         view: &View,
     ) -> bool {
-        if !matches!(assessment.kind, Kind::PatroniRestart(_)) {
+        if !assessment.kind.is::<PatroniRestart>() {
             return false;
         }
         let is_running = view
@@ -75,9 +74,8 @@ impl RestartPredictor for PostgresRestarts {
     /// Describes the planned PostgreSQL restarts: their order, the switchovers, the VIP moves, and how
     /// many standbys keep streaming.
     fn describe_setting_restarts(&self, plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
-        let is_restart = |a: &&Assessment| {
-            matches!(a.kind, Kind::PatroniRestart(_)) && !matches!(a.change, Change::Late(_))
-        };
+        let is_restart =
+            |a: &&Assessment| a.kind.is::<PatroniRestart>() && !matches!(a.change, Change::Late(_));
         let restarting: Vec<&Assessment> = plan.changes().filter(is_restart).collect();
         let hosts = host_names(&restarting);
         let view = predicted_view(plan, view);
@@ -104,7 +102,7 @@ impl RestartPredictor for PostgresRestarts {
 }
 
 fn config_assessment(plan: &Plan) -> Option<&Assessment> {
-    plan.changes().find(|a| matches!(a.kind, Kind::PatroniConfig(_)))
+    plan.changes().find(|a| a.kind.is::<PatroniConfig>())
 }
 
 /// Returns the settings that the plan changes and that take effect only at server start.
@@ -138,10 +136,10 @@ fn predicted_view(plan: &Plan, view: &View) -> View {
 }
 
 fn runtime_config<'p>(plan: &'p Plan, host: &str) -> Option<&'p PostgresRuntimeConfig> {
-    plan.assessments.iter().find_map(|assessment| match &assessment.kind {
-        Kind::PostgresRuntimeConfig(config) if assessment.host == host => Some(&**config),
-        _ => None,
-    })
+    plan.assessments
+        .iter()
+        .filter(|assessment| assessment.host == host)
+        .find_map(|assessment| assessment.kind.downcast())
 }
 
 /// Returns the planned change of Patroni's unit on `host`, which loads the member's own configuration.
@@ -205,7 +203,7 @@ fn defer_runtime_check(assessment: &mut Assessment, plan: &Plan, view: &View) {
     let Some(configuration) = config_assessment(plan) else { return };
     // Only this step waits until Patroni has loaded a member's own settings and reports the pending
     // restart, so the step must run if they change.
-    if let Kind::PostgresRuntimeConfig(config) = &assessment.kind
+    if let Some(config) = assessment.kind.downcast::<PostgresRuntimeConfig>()
         && member_changes(config, plan, &assessment.host, view)
             .iter()
             .any(|change| standby_limit_default(&change.setting).is_none())
@@ -230,7 +228,7 @@ fn defer_runtime_check(assessment: &mut Assessment, plan: &Plan, view: &View) {
 /// Keeps the previously applied settings from counting as drift if the plan replaces the member's
 /// configuration. The ledger has their plain values, without a file and line.
 fn accept_previous_settings(assessment: &mut Assessment, plan: &Plan) {
-    if let Kind::PostgresRuntimeConfig(config) = &assessment.kind
+    if let Some(config) = assessment.kind.downcast::<PostgresRuntimeConfig>()
         && patroni_reload(config, plan, &assessment.host).is_some()
         && let Some(have) = &mut assessment.have
     {

@@ -7,11 +7,11 @@ use serde_json::{Map, Value, json};
 
 use super::dynamic_config::{METADATA_KEY, PatroniConfig};
 use crate::component::patroni::dotted::{PARAMETERS, set_leaf};
-use crate::component::patroni::facts::is_primary;
 use crate::facts::View;
-use crate::resource::Script;
-use crate::resource::change::{Change, FieldChange};
-use crate::resource::rollback::{Repair, UnverifiedChange, VerificationStatus};
+use crate::facts::services::patroni::is_primary;
+use crate::playbook::resource::Script;
+use crate::playbook::resource::change::{Change, FieldChange};
+use crate::playbook::resource::rollback::{Repair, UnverifiedChange, VerificationStatus};
 
 /// Returns the PATCH body that reverts `change`. It is serialized to a string for storage, because
 /// Patroni would treat its nulls as deletions.
@@ -141,7 +141,7 @@ impl PatroniConfig {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::resource::ResourceKind as _;
+    use crate::playbook::resource::ResourceKind as _;
 
     pub(crate) fn config(parameters: &Value) -> PatroniConfig {
         PatroniConfig {
@@ -153,7 +153,7 @@ pub(super) mod tests {
             data: "/data".to_owned(),
             bin: "/bin17".to_owned(),
             config: json!({ "loop_wait": 5, "postgresql": { "parameters": parameters } }),
-            passwords: vec![crate::secret::Secret::new("word")],
+            passwords: vec![crate::secrets::secret::Secret::new("word")],
         }
     }
 

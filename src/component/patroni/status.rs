@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::condition::{condition, is_down};
 use super::synchronous::SynchronousSettings;
-use crate::component::patroni::facts::{PatroniRow, PatroniView};
 use crate::facts::Health;
+use crate::facts::services::patroni::{PatroniRow, PatroniView};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 use crate::report::size::format_bytes;
 

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::facts::{PatroniRow, PatroniView};
 use crate::facts::Health;
+use crate::facts::services::patroni::{PatroniRow, PatroniView};
 
 /// The synchronous replication settings in Patroni's dynamic configuration.
 #[derive(Debug, Clone, Copy)]

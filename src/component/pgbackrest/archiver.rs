@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::instance::Instance;
-use crate::shell::quote;
+use crate::base::shell::quote;
 
 /// The result of `archiver.sql`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]

@@ -1,7 +1,7 @@
 //! The scripts that restore a point-in-time clone next to the live data, using a program that
 //! `[backup]` installs on the hosts.
 
-use crate::shell::words;
+use crate::base::shell::words;
 
 /// Returns a script that switches the WAL segment and waits until it is archived. If archiving does
 /// not work, earlier points in time can still be restored.

@@ -1,7 +1,7 @@
 //! The scripts for the backup drills.
 
 use super::clone;
-use crate::shell::quote;
+use crate::base::shell::quote;
 
 /// Returns a script that restores a clone to a restore point, prints the sequence numbers of the drill's
 /// test rows, and removes the clone.

@@ -1,6 +1,6 @@
 //! The scripts that create, verify and expire backups, and the parser for their results.
 
-use crate::shell::quote;
+use crate::base::shell::quote;
 
 /// Returns a script that runs `action`, which is `verify` or `expire`. Only `verify` also covers
 /// `[dumps]`, because old dumps expire automatically.

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::problem::Problem;
 use crate::facts::{Fact, Facts};
+use crate::inventory::product::postgres::Packages;
 use crate::inventory::{Host, Inventory};
-use crate::problem::Problem;
-use crate::registry::config::Packages;
 
 /// The version of pgBackRest in each operating system's own archive.
 const PACKAGED_VERSIONS: [(&str, &str); 3] =

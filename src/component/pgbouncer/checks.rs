@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
+use crate::base::problem::Problem;
 use crate::component::postgres::checks::objects::{database_names, undeclared_name};
-use crate::component::postgres::config::objects::{PostgresInstance, PostgresUser};
 use crate::component::service_parameters::built_in_table;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
+use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresUser};
 
 /// The connections that are left for superusers, Patroni, backups and monitoring.
 const RESERVED_CONNECTIONS: u64 = 10;

@@ -3,15 +3,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::postgres::config::locale::{is_same_language_tag, is_same_name};
-use crate::component::postgres::facts::{DatabaseFact, PostgresServer};
+use crate::base::sql::{identifier, literal, parse_tokens};
 use crate::component::postgres::psql::{PRODUCT, format_limit, primary_facts, psql_script, require_fact};
 use crate::component::postgres::user::unlimited;
+use crate::facts::services::postgres::{DatabaseFact, PostgresServer};
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, FieldChange, Fields, compare, fields};
-use crate::resource::removable::DATABASES;
-use crate::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
-use crate::sql::{identifier, literal, parse_tokens};
+use crate::inventory::product::postgres::locale::{is_same_language_tag, is_same_name};
+use crate::playbook::resource::change::{ActualState, Change, FieldChange, Fields, compare, fields};
+use crate::playbook::resource::removable::DATABASES;
+use crate::playbook::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

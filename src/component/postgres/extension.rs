@@ -3,12 +3,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::postgres::facts::{ExtensionFact, PostgresServer};
+use crate::base::sql::identifier;
 use crate::component::postgres::psql::{PRODUCT, primary_facts, psql_script, require_fact};
+use crate::facts::services::postgres::{ExtensionFact, PostgresServer};
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, Fields, fields};
-use crate::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
-use crate::sql::identifier;
+use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
+use crate::playbook::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

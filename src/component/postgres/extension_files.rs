@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::component::postgres::psql::require_fact;
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{self, ActualState, Change, Fields, fields};
-use crate::resource::{Removable, RemovalPolicy, ResourceKind, Script};
+use crate::playbook::resource::change::{self, ActualState, Change, Fields, fields};
+use crate::playbook::resource::{Removable, RemovalPolicy, ResourceKind, Script};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::postgres::facts::{GrantFact, GrantKey, GrantOn, PostgresServer};
+use crate::base::sql::{identifier, literal};
 use crate::component::postgres::psql::{PRODUCT, primary_facts, psql_script, require_fact};
+use crate::facts::services::postgres::{GrantFact, GrantKey, GrantOn, PostgresServer};
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, Fields, fields};
-use crate::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
-use crate::sql::{identifier, literal};
+use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
+use crate::playbook::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,20 +1,18 @@
 //! Support for PostgreSQL itself: the objects inside a server, its effective configuration, and the
 //! packages that provide it.
 //!
-//! Resources add their queries to a `PostgresNeeds`, and `facts` runs them all in one read-only
+//! Resources add their queries to a `PostgresNeeds`, and `facts::services::postgres` runs them all in one read-only
 //! psql process per server. Roles, databases, extensions and grants are queried and changed only on
 //! the primary. The effective configuration is checked on every member.
 //!
 //! Changes run as the superuser over the local socket. Statements are passed on standard input with
 //! logging disabled, and passwords are sent only as SCRAM verifiers.
 //!
-//! `config` has the `[postgres]` table and `checks` has its rules. `systems` checks the inventory against
+//! `checks` has the rules of the `[postgres]` table. `systems` checks the inventory against
 //! the hosts' operating systems before anything changes. `operations` has the work that commands perform
 //! outside a plan. `tuning` sizes the server for each node. Failover and restarts are handled in `patroni`.
 
 pub(crate) mod checks;
-pub mod config;
-pub mod facts;
 pub mod database;
 pub mod extension;
 pub mod extension_files;

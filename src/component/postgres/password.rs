@@ -3,15 +3,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::postgres::facts::PostgresServer;
+use crate::base::sql::{identifier, literal};
 use crate::component::postgres::psql::{primary_facts, psql_script, require_fact};
 use crate::component::postgres::user::role_verifier;
+use crate::facts::services::postgres::PostgresServer;
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, Fields, fields};
-use crate::resource::file::sha256;
-use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
-use crate::secret::Secret;
-use crate::sql::{identifier, literal};
+use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
+use crate::playbook::resource::file::sha256;
+use crate::playbook::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
+use crate::secrets::secret::Secret;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,10 +1,10 @@
 //! Helpers shared by the resource kinds that manage objects inside PostgreSQL.
 
-use crate::component::postgres::facts::{PostgresFacts, PostgresServer, ServerRole};
+use crate::base::shell::quote;
+use crate::facts::services::postgres::{PostgresFacts, PostgresServer, ServerRole};
 use crate::facts::{Fact, Facts};
-use crate::resource::Script;
-use crate::resource::change::ActualState;
-use crate::shell::quote;
+use crate::playbook::resource::Script;
+use crate::playbook::resource::change::ActualState;
 
 /// The name of the service that stores roles, databases and their contents for all members.
 pub(crate) const PRODUCT: &str = "PostgreSQL";

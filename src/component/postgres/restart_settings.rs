@@ -1,7 +1,7 @@
 //! Identifies the PostgreSQL settings that require a restart, and those that may not be lower on a
 //! standby than on its primary.
 
-use crate::postgres_settings::rows;
+use crate::inventory::product::postgres_settings::rows;
 
 /// The extension settings that take effect only at server start.
 const EXTENSION_RESTART_SETTINGS: [&str; 4] = [

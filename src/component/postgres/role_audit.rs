@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::postgres::facts::PostgresServer;
+use crate::base::shell::quote;
+use crate::base::sql::{identifier, parse_tokens, split_list, token, unquote};
 use crate::component::postgres::psql::primary_facts;
 use crate::component::postgres::user::PostgresUser;
+use crate::facts::services::postgres::PostgresServer;
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, FieldChange, Fields, compare, fields};
-use crate::resource::{Removable, RemovalPolicy, ResourceKind, Script};
-use crate::shell::quote;
-use crate::sql::{identifier, parse_tokens, split_list, token, unquote};
+use crate::playbook::resource::change::{ActualState, Change, FieldChange, Fields, compare, fields};
+use crate::playbook::resource::{Removable, RemovalPolicy, ResourceKind, Script};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::postgres::facts::{PostgresServer, SchemaFact};
+use crate::base::sql::identifier;
 use crate::component::postgres::psql::{PRODUCT, primary_facts, psql_script, require_fact};
+use crate::facts::services::postgres::{PostgresServer, SchemaFact};
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, Fields, fields};
-use crate::resource::removable::DATABASES;
-use crate::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
-use crate::sql::identifier;
+use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
+use crate::playbook::resource::removable::DATABASES;
+use crate::playbook::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::problem::Problem;
 use crate::facts::{Facts, Needs};
 use crate::inventory::{Host, Inventory, SecretName};
-use crate::pki::{chains_to_root, parse_certificate, split_bundle};
-use crate::problem::Problem;
 use crate::secrets::Secrets;
+use crate::secrets::pki::{chains_to_root, parse_certificate, split_bundle};
 
 /// The certificate that PostgreSQL presents.
 pub(crate) const CERTIFICATE_PATH: &str = "/etc/patroni/tls/pg.crt";
@@ -156,7 +156,7 @@ impl<'a> ServerCertificate<'a> {
 mod tests {
     use super::*;
     use crate::facts::Fact;
-    use crate::pki::{CertificateAuthority, LeafSpec};
+    use crate::secrets::pki::{CertificateAuthority, LeafSpec};
 
     const NOW: u64 = 1_790_000_000;
 

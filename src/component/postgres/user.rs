@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::postgres::facts::{PostgresServer, RoleFact};
+use crate::base::sql::{identifier, literal, literals, parse_tokens};
 use crate::component::postgres::psql::{PRODUCT, format_limit, primary_facts, psql_script, require_fact};
+use crate::facts::services::postgres::{PostgresServer, RoleFact};
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{ActualState, Change, Fields, fields};
-use crate::resource::file::sha256;
-use crate::resource::removable::DATABASES;
-use crate::resource::{
+use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
+use crate::playbook::resource::file::sha256;
+use crate::playbook::resource::removable::DATABASES;
+use crate::playbook::resource::{
     Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script,
 };
-use crate::scram;
-use crate::secret::Secret;
-use crate::sql::{identifier, literal, literals, parse_tokens};
+use crate::secrets::scram;
+use crate::secrets::secret::Secret;
 
 /// The name of a role attribute, and a function that tests whether a role has it.
 type Attribute = (&'static str, fn(&RoleFact) -> bool);

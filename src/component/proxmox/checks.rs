@@ -1,9 +1,9 @@
 //! Rules for nodes that are containers on Proxmox VE.
 
-use super::config::{Guest, hypervisors};
-use crate::component::overlay::config::Overlay;
+use crate::base::problem::Problem;
+use crate::inventory::product::overlay::Overlay;
+use crate::inventory::product::proxmox::{Guest, hypervisors};
 use crate::inventory::{Inventory, Node};
-use crate::problem::Problem;
 
 const CODE: &str = "HAC-E311";
 

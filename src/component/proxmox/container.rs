@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::shell::{quote, words};
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{self, ActualState, Change, FieldChange, Fields, fields};
-use crate::resource::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
-use crate::shell::{quote, words};
+use crate::playbook::resource::change::{self, ActualState, Change, FieldChange, Fields, fields};
+use crate::playbook::resource::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 const FUNCTIONS: &str = include_str!("container.sh");
 const LIST_QUERY: &str = "pct list";

@@ -4,5 +4,4 @@
 //! before it plans the nodes in them.
 
 pub(crate) mod checks;
-pub(crate) mod config;
 pub mod container;

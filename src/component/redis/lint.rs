@@ -1,8 +1,8 @@
 //! Linter for `redis.conf`. Redis has no validator, so a mistake would stop it from starting or leave it
 //! unprotected.
 
-use crate::lint::Finding;
-use crate::lint::settings::{Setting, parse_directives};
+use crate::playbook::lint::Finding;
+use crate::playbook::lint::settings::{Setting, parse_directives};
 
 const BOOLEANS: [&str; 14] = [
     "activerehashing",

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::BatchStep;
 use super::revert_timer::with_revert_timer;
-use crate::expand::Resource;
-use crate::graph::Graph;
+use crate::plan::graph::Graph;
 use crate::plan::{Assessment, Planner};
-use crate::resource::{Change, Kind, Package};
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::{Change, Kind, Package};
 
 /// The steps of a batch, and a map from resource index to step position.
 pub(crate) type ComposedBatch = (Vec<BatchStep>, BTreeMap<usize, usize>);

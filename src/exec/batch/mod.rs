@@ -8,9 +8,9 @@ pub(crate) mod step_result;
 
 use std::fmt::Write as _;
 
+use crate::base::shell::{quote, words};
 use crate::facts::RunningBatch;
-use crate::resource::{PRELUDE, Script};
-use crate::shell::{quote, words};
+use crate::playbook::resource::{PRELUDE, Script};
 
 /// One step of a batch: a script with its preconditions.
 #[derive(Debug, Clone)]

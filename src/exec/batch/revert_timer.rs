@@ -1,8 +1,8 @@
 //! The scripts with which a host reverts a change that is not confirmed in time.
 
 use super::OPEN_STEP_LOCK;
-use crate::resource::{PRELUDE, Script};
-use crate::shell::quote;
+use crate::base::shell::quote;
+use crate::playbook::resource::{PRELUDE, Script};
 
 /// The number of seconds that a host waits for the confirmation.
 pub(crate) const REVERT_SECONDS: u64 = if cfg!(test) { 2 } else { 30 };

@@ -9,8 +9,7 @@ use super::step_result::{BatchLine, BatchOutputParser, StepResult};
 use crate::exec::connections::RunConnections;
 use crate::exec::event::{Event, EventSink};
 use crate::facts::RunningBatch;
-use crate::redact::SecretMask;
-use crate::redact::{Redactor, redact_text};
+use crate::secrets::redact::{Redactor, SecretMask, redact_text};
 use crate::transport::{Connection, Output, TransportError};
 
 /// The extra time to wait for a batch's output after its own time limit.

@@ -18,13 +18,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use petgraph::graph::NodeIndex;
 
 use super::event::Outcome;
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::graph::{AFTER, Edge, Graph, GraphNode};
-use crate::group::GroupId;
 use crate::plan::Assessment;
+use crate::plan::graph::{AFTER, Edge, Graph, GraphNode};
 use crate::playbook::Once;
-use crate::resource::{Change, Kind};
+use crate::playbook::expand::Resource;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::{Change, Kind};
 use task::{NodeState, Parallelism, Task, Work};
 
 /// The scheduling state of a run.

@@ -11,11 +11,11 @@ use petgraph::graph::NodeIndex;
 
 use super::Schedule;
 use super::task::{NodeState, Work};
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::graph::GraphNode;
-use crate::group::GroupId;
-use crate::resource::Kind;
+use crate::plan::graph::GraphNode;
+use crate::playbook::expand::Resource;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Kind;
 
 impl Schedule<'_> {
     /// Returns the group whose rolling order and health checks apply to the resource, or `None` if it is

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::exec::event::Outcome;
-use crate::group::GroupId;
+use crate::playbook::group::GroupId;
 
 /// The progress of one node of the dependency graph during a run.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use super::test_cluster::TestCluster;
 use crate::exec::event::{Event, Outcome};
 use crate::exec::{ApplyError, RunSummary};
-use crate::ledger::Ledger;
+use crate::plan::ledger::Ledger;
 
 /// A playbook with three files, one of which contains a secret, and a command that prints the
 /// secret.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::TestModel;
 use crate::exec::batch::compose::compose_batch;
 use crate::plan::Assessment;
-use crate::resource::{Change, FieldChange, Kind};
+use crate::playbook::resource::{Change, FieldChange, Kind};
 
 const STEPS: &str = r#"
 [[step]]
@@ -23,7 +23,7 @@ package = ["gamma"]
 
 fn create_assessments(cluster: &TestModel) -> BTreeMap<usize, Assessment> {
     let row = FieldChange { name: "installed".to_owned(), from: String::new(), to: "yes".to_owned() };
-    let assessment = |(index, resource): (usize, &crate::expand::Resource)| {
+    let assessment = |(index, resource): (usize, &crate::playbook::expand::Resource)| {
         let (id, kind) = (resource.id.clone(), resource.kind.clone());
         let change = Change::Create(vec![row.clone()]);
         (index, Assessment::new(index, id, &resource.hosts[0], kind, change))

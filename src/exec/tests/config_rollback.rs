@@ -11,7 +11,7 @@ use super::fake_host::MEMBER_URL;
 use super::fake_patroni::{FakePatroni, FakePatroniState, TOO_MANY_CONNECTIONS};
 use super::test_cluster::TestCluster;
 use crate::exec::RunSummary;
-use crate::group::GroupId;
+use crate::playbook::group::GroupId;
 
 /// Returns a cluster with the same steps as the Patroni playbook and the given `max_connections`.
 fn patroni_cluster(members: &FakePatroni, connections: u64) -> TestCluster {

@@ -11,9 +11,9 @@ use super::serial::{schedule_with_changes, start_next_work};
 use super::simulation::{Simulation, all_changing_tasks, steps_of};
 use super::test_cluster::TestCluster;
 use crate::exec::event::Event;
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::resource::Kind;
+use crate::playbook::expand::Resource;
+use crate::playbook::resource::Kind;
 use crate::transport::Output;
 use crate::transport::fake::FakeConnection;
 

@@ -3,10 +3,10 @@
 use std::fs;
 
 use super::test_cluster::TestCluster;
+use crate::base::span::Source;
 use crate::exec::event::Event;
-use crate::group::{GroupId, RefusalReason};
 use crate::playbook;
-use crate::span::Source;
+use crate::playbook::group::{GroupId, RefusalReason};
 
 /// A member is healthy only while both members run.
 const STEPS: &str = r#"group = "base"

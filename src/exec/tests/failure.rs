@@ -11,8 +11,8 @@ use crate::exec::event::Outcome;
 use crate::exec::schedule::Schedule;
 use crate::exec::schedule::task::Work;
 use crate::facts::View;
-use crate::group::GroupId;
 use crate::playbook;
+use crate::playbook::group::GroupId;
 
 /// Returns the resources of `host`, deferred because the host is unreachable.
 fn deferred_on_host(cluster: &TestModel, host: &str) -> BTreeMap<usize, String> {
@@ -116,9 +116,10 @@ fn step_for_any_host_waits_for_an_unreachable_host_only_with_needs() {
 
 /// Returns the `TestModel` of the lab inventory during a rotation of the cluster's internal passwords.
 fn rotating_model() -> TestModel {
-    let mut files = crate::builtin::playbooks();
+    let mut files = crate::base::builtin::playbooks();
     for (name, source) in &mut files {
-        *source = crate::span::Source::new(name, source.text.replace("\"computed.rotating\"", "\"true\""));
+        *source =
+            crate::base::span::Source::new(name, source.text.replace("\"computed.rotating\"", "\"true\""));
     }
     let playbooks = playbook::read(&files).unwrap();
     TestModel::new(include_str!("../../../inventories/lab.toml"), &playbooks, None)

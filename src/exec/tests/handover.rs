@@ -11,7 +11,7 @@ use super::fake_patroni::FakePatroni;
 use super::test_cluster::TestCluster;
 use crate::exec::event::Outcome;
 use crate::exec::worker::health_poll::CrashLoop;
-use crate::group::GroupId;
+use crate::playbook::group::GroupId;
 
 /// Returns a cluster with Patroni on both hosts and a changed file. `on_change` is the unit's
 /// reaction to the change.

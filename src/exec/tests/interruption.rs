@@ -11,7 +11,7 @@ use super::fake_host;
 use super::test_cluster::TestCluster;
 use crate::exec::ApplyError;
 use crate::exec::event::Event;
-use crate::ledger::Ledger;
+use crate::plan::ledger::Ledger;
 use crate::transport::fake::FakeConnection;
 
 /// The index of the first batch among a run's calls to a host. The calls before it take the lock,

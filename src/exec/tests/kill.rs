@@ -2,17 +2,16 @@
 //! run reaches the same state as an uninterrupted run.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::channel;
-use std::thread;
+use std::{fs, thread};
 
 use super::test_cluster::TestCluster;
 use crate::exec::journal::kill;
 use crate::exec::{ApplyError, RunSummary};
-use crate::ledger::Ledger;
+use crate::plan::ledger::Ledger;
 
 /// Two files on each host, and a run-once step that waits for both hosts.
 const STEPS: &str = r#"

@@ -9,7 +9,7 @@ use crate::plan::ObservedState;
 
 /// Plans against empty hosts and returns the errors, or the number of changes if there are none.
 fn plan_result(cluster: &TestModel) -> String {
-    let needs = crate::expand::needs(&cluster.resources);
+    let needs = crate::playbook::expand::needs(&cluster.resources);
     let empty = |(host, needs): (&String, &crate::facts::Needs)| {
         (
             host.clone(),
@@ -20,7 +20,8 @@ fn plan_result(cluster: &TestModel) -> String {
     match cluster.planner().plan(&observed) {
         Ok(plan) => format!("{} changes", plan.changes().count()),
         Err(problems) => {
-            let help = |p: &crate::problem::Problem| format!("{p}\n  {}", p.help.clone().unwrap_or_default());
+            let help =
+                |p: &crate::base::problem::Problem| format!("{p}\n  {}", p.help.clone().unwrap_or_default());
             problems.0.iter().map(help).collect::<Vec<_>>().join("\n")
         }
     }

@@ -52,16 +52,17 @@ use std::sync::{Arc, LazyLock};
 
 use petgraph::graph::NodeIndex;
 
-use crate::expand::{Resource, expand};
-use crate::graph::{Graph, GraphNode};
+use crate::base::span::Source;
+use crate::component::etcd::member::EtcdMember;
+use crate::component::k3s::member::K3sMember;
 use crate::inventory::{self, Host};
+use crate::plan::graph::{Graph, GraphNode};
+use crate::plan::prune::{DesiredState, orphaned_resources};
 use crate::plan::{ObservedState, Planner, Selection, Selector};
+use crate::playbook::expand::{Resource, expand};
+use crate::playbook::render::Renderer;
 use crate::playbook::{self, Playbook};
-use crate::prune::{DesiredState, orphaned_resources};
-use crate::render::Renderer;
-use crate::resource::Kind;
 use crate::secrets::Secrets;
-use crate::span::Source;
 
 const TINY: &str = r#"[cluster]
 name = "tiny"
@@ -191,18 +192,18 @@ impl TestModel {
 
     /// Maps the name of each etcd member to its host.
     pub(super) fn etcd_members(&self) -> BTreeMap<String, String> {
-        let member = |resource: &Resource| match &resource.kind {
-            Kind::EtcdMember(member) => Some((member.name.clone(), resource.hosts[0].clone())),
-            _ => None,
+        let member = |resource: &Resource| {
+            let member = resource.kind.downcast::<EtcdMember>()?;
+            Some((member.name.clone(), resource.hosts[0].clone()))
         };
         self.resources.iter().filter_map(member).collect()
     }
 
     /// Maps the name of each K3s server to its host. The two names are the same.
     pub(super) fn k3s_servers(&self) -> BTreeMap<String, String> {
-        let server = |resource: &Resource| match &resource.kind {
-            Kind::K3sMember(server) => Some((server.name.clone(), resource.hosts[0].clone())),
-            _ => None,
+        let server = |resource: &Resource| {
+            let server = resource.kind.downcast::<K3sMember>()?;
+            Some((server.name.clone(), resource.hosts[0].clone()))
         };
         self.resources.iter().filter_map(server).collect()
     }

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::TestModel;
 use super::simulation::{Simulation, all_changing_tasks, set_group_formed, steps_of};
+use crate::component::etcd::member::EtcdMember;
 use crate::exec::event::Outcome;
 use crate::exec::schedule::task::Work;
 use crate::facts::Facts;
-use crate::group::GroupId;
 use crate::plan::ObservedState;
 use crate::playbook;
-use crate::resource::Kind;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Kind;
 
 fn simulate_new_cluster(seed: u64) -> Simulation<'static> {
     let cluster = TestModel::lab();
@@ -22,7 +23,7 @@ fn start_position(sim: &Simulation<'_>, index: usize) -> usize {
     sim.log.iter().position(|work| steps_of(work).contains(&index)).unwrap()
 }
 
-fn indices(filter: impl Fn(&crate::expand::Resource) -> bool) -> Vec<usize> {
+fn indices(filter: impl Fn(&crate::playbook::expand::Resource) -> bool) -> Vec<usize> {
     let found = TestModel::lab().resources.iter().enumerate().filter(|(_, resource)| filter(resource));
     found.map(|(index, _)| index).collect()
 }
@@ -60,7 +61,7 @@ fn etcd_is_formed_once_after_all_members_are_configured() {
         assert_eq!(forms.len(), 1);
         assert_eq!(steps_of(forms[0]).len(), TestModel::lab().etcd_members().len());
         let at = sim.log.iter().position(|work| work == forms[0]).unwrap();
-        for membership in indices(|r| matches!(r.kind, Kind::EtcdMember(_))) {
+        for membership in indices(|r| r.kind.is::<EtcdMember>()) {
             assert!(start_position(&sim, membership) < at);
         }
     }

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use super::TestModel;
-use crate::component::etcd::facts::EtcdFact;
-use crate::component::patroni::facts::PatroniFact;
+use crate::facts::services::etcd::EtcdFact;
+use crate::facts::services::patroni::PatroniFact;
+use crate::facts::services::probes::ServiceFacts;
 use crate::facts::{Fact, Facts, HostIdentity, Interface, Needs, PackageFact, PathFact, PathType, UnitFact};
-use crate::group::GroupId;
 use crate::plan::{Assessment, ObservedState, Plan};
-use crate::registry::services::ServiceFacts;
-use crate::resource::{Change, File, Kind, ResourceKind as _, Unit};
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::{Change, File, Kind, ResourceKind as _, Unit};
 
 pub(super) const STEPS: &str = r#"
 [[step]]
@@ -81,7 +81,7 @@ fn empty_host_facts(needs: &Needs) -> Facts {
 }
 
 pub(super) fn observe_empty_hosts(cluster: &TestModel) -> ObservedState {
-    let needs = crate::expand::needs(&cluster.resources);
+    let needs = crate::playbook::expand::needs(&cluster.resources);
     let facts = needs.iter().map(|(host, needs)| (host.clone(), empty_host_facts(needs))).collect();
     ObservedState::new(facts, BTreeMap::new(), 1_790_000_000)
 }

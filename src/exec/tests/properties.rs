@@ -100,7 +100,7 @@ fn order_comments_and_whitespace_do_not_affect_a_plan() {
 #[test]
 fn a_comment_changes_nothing_on_converged_hosts() {
     let text = format!("[playbook]\nname = \"base\"\ntitle = \"tests\"\non = \"base\"\n{STEPS}");
-    let playbooks = [playbook::parse(&crate::span::Source::new("base.toml", text)).unwrap()];
+    let playbooks = [playbook::parse(&crate::base::span::Source::new("base.toml", text)).unwrap()];
     let original = TestModel::new(TINY, &playbooks, None);
     let mut observed = observe_empty_hosts(&original);
     converge(&plan(&original, &observed), &mut observed);

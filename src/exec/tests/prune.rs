@@ -7,7 +7,7 @@ use super::fake_host::ROOT;
 use super::test_cluster::TestCluster;
 use crate::exec::ApplyError;
 use crate::exec::event::{Event, Outcome};
-use crate::ledger::Ledger;
+use crate::plan::ledger::Ledger;
 
 const STEPS: &str = r#"
 [[step]]

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::unbounded_channel;
 use super::applies::{STEPS, ids, ledger_ids};
 use super::test_cluster::TestCluster;
 use crate::exec::RunSummary;
-use crate::ledger::Ledger;
+use crate::plan::ledger::Ledger;
 
 /// Applies the plan with a flattened inventory that contains only `value`.
 async fn run(lab: &TestCluster, value: &str) -> RunSummary {

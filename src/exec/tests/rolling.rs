@@ -7,8 +7,8 @@ use super::TestModel;
 use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::event::Outcome;
 use crate::exec::schedule::task::{Task, Work};
-use crate::group::GroupId;
 use crate::playbook;
+use crate::playbook::group::GroupId;
 
 fn simulate_formed(seed: u64, leader: &str, tasks: BTreeMap<usize, Task>) -> Simulation<'static> {
     let cluster = TestModel::lab();

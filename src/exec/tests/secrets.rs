@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::applies::STEPS;
 use super::test_cluster::TestCluster;
 use crate::exec::ApplyError;
-use crate::ledger::Ledger;
+use crate::plan::ledger::Ledger;
 use crate::secrets::Secrets;
 
 fn recorded_generation(lab: &TestCluster, host: &str) -> Option<String> {

@@ -9,14 +9,14 @@ use super::test_cluster::TestCluster;
 use crate::exec::event::Outcome;
 use crate::exec::schedule::task::Work;
 use crate::facts::View;
-use crate::group::GroupId;
 use crate::plan::{Assessment, Plan, Selection, Selector};
-use crate::resource::Change;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Change;
 
 /// Returns a plan in which the resources in `changed` have a change, or all resources if it is
 /// empty.
 fn plan(cluster: &TestModel, changed: &[&str]) -> Plan {
-    let assess = |(index, resource): (usize, &crate::expand::Resource)| {
+    let assess = |(index, resource): (usize, &crate::playbook::expand::Resource)| {
         let has_change = changed.is_empty() || changed.contains(&resource.id.as_str());
         let change = if has_change { Change::Update(Vec::new()) } else { Change::None };
         Assessment::new(index, resource.id.clone(), &resource.hosts[0], resource.kind.clone(), change)

@@ -6,14 +6,13 @@ use std::collections::BTreeMap;
 use super::TestModel;
 use super::simulation::{all_changing_tasks, set_group_formed, steps_of};
 use super::test_cluster::TestCluster;
+use crate::base::span::Source;
 use crate::exec::event::Outcome;
-use crate::exec::schedule::Schedule;
 use crate::exec::schedule::task::{NodeState, Work};
-use crate::exec::schedule::{is_disruptive_change, is_serial_change};
+use crate::exec::schedule::{Schedule, is_disruptive_change, is_serial_change};
 use crate::facts::View;
-use crate::group::GroupId;
 use crate::playbook;
-use crate::span::Source;
+use crate::playbook::group::GroupId;
 
 const BASE: &str = r#"
 [playbook]

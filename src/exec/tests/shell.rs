@@ -4,13 +4,12 @@
 use std::fs;
 use std::process::Command;
 
-use crate::exec::batch::revert_timer;
-use crate::exec::batch::{BatchStep, batch_script, launch_script, reattach_script};
+use crate::exec::batch::{BatchStep, batch_script, launch_script, reattach_script, revert_timer};
 use crate::exec::lock;
 use crate::exec::worker::ledgers;
 use crate::facts::RunningBatch;
-use crate::ledger::Ledger;
-use crate::resource::Script;
+use crate::plan::ledger::Ledger;
+use crate::playbook::resource::Script;
 
 fn generated_scripts() -> Vec<String> {
     let plain = Script::new("echo 'it is'");

@@ -7,13 +7,13 @@ use petgraph::graph::NodeIndex;
 
 use super::TestModel;
 use super::votes::VoteTracker;
-use crate::component::etcd::facts::{EtcdRow, EtcdView};
-use crate::component::patroni::facts::PatroniRow;
 use crate::exec::event::Outcome;
 use crate::exec::schedule::Schedule;
 use crate::exec::schedule::task::{Task, Work};
 use crate::facts::View;
-use crate::group::GroupId;
+use crate::facts::services::etcd::{EtcdRow, EtcdView};
+use crate::facts::services::patroni::PatroniRow;
+use crate::playbook::group::GroupId;
 
 /// A random number generator that gives the same sequence for the same seed.
 pub(super) struct SeededRng(pub(super) u64);
@@ -52,7 +52,7 @@ pub(super) struct Simulation<'a> {
 
 /// Returns tasks in which every resource has a change.
 pub(super) fn all_changing_tasks(cluster: &TestModel) -> BTreeMap<usize, Task> {
-    let task = |(index, resource): (usize, &crate::expand::Resource)| {
+    let task = |(index, resource): (usize, &crate::playbook::expand::Resource)| {
         (
             index,
             Task {
@@ -176,7 +176,7 @@ impl<'a> Simulation<'a> {
                 |step: usize| self.schedule.tasks.get(&step).is_some_and(|task| task.disrupts_host);
             matches!(work, Work::Roll { .. }) || steps_of(work).into_iter().any(is_disruptive)
         };
-        let formed = GroupId::ALL.into_iter().any(|group| group.is_formed(&self.view));
+        let formed = GroupId::built_in().iter().any(|group| group.is_formed(&self.view));
         assert!(
             !formed || !disrupts(work) || !self.running.iter().any(disrupts),
             "two hosts may lose their members at once: {work:?} beside {:?}",

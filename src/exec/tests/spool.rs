@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::exec::batch::{BatchStep, batch_script, launch_script};
 use crate::facts::RunningBatch;
-use crate::resource::Script;
+use crate::playbook::resource::Script;
 
 /// Runs a batch of one step with a tmpfs of the given size as the runtime directory.
 fn run_batch(dir: &TempDir, size: &str, step: &str) -> Output {

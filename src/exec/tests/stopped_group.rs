@@ -8,9 +8,9 @@ use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::schedule::Schedule;
 use crate::exec::schedule::task::{Task, Work};
 use crate::facts::View;
-use crate::group::GroupId;
 use crate::plan::Assessment;
-use crate::resource::Kind;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Kind;
 
 /// The members of a stopped group start together, because no member can become healthy alone. A
 /// group is stopped if all members were stopped, or if their units were removed and added again.

@@ -143,7 +143,7 @@ impl TestCluster {
             (name.clone(), Prober::new(Arc::new(link)))
         };
         let probers = self.fakes.keys().map(probe).collect();
-        let gathered = probe_all(&probers, &crate::expand::needs(&self.model.resources), &()).await;
+        let gathered = probe_all(&probers, &crate::playbook::expand::needs(&self.model.resources), &()).await;
         ObservedState::new(gathered.ok, gathered.failed, 1_790_000_000)
     }
 

@@ -7,13 +7,13 @@ use serde_json::json;
 
 use super::TestModel;
 use super::plans::{observe_empty_hosts, plan};
-use crate::component::patroni::facts::PatroniRow;
-use crate::component::postgres::facts::{ExtensionFact, PostgresFacts, ServerRole};
+use crate::facts::services::patroni::PatroniRow;
+use crate::facts::services::postgres::{ExtensionFact, PostgresFacts, ServerRole};
 use crate::facts::{Fact, Facts, PackageFact, UnitFact};
-use crate::group::GroupId;
 use crate::plan::{ObservedState, Plan};
 use crate::playbook;
-use crate::resource::{Change, FieldChange, Kind};
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::{Change, FieldChange, Kind};
 
 const HOSTS: [&str; 4] = ["node1", "node2", "node3", "nas"];
 const NOW: u64 = 1_790_000_000;

@@ -6,13 +6,16 @@ use std::fmt::Write as _;
 
 use super::TestModel;
 use super::simulation::{SeededRng, Simulation, all_changing_tasks, set_group_formed, steps_of};
-use crate::component::etcd::facts::{EtcdRow, EtcdView};
+use crate::component::etcd::member::EtcdMember;
+use crate::component::etcd::members::EtcdMembers;
+use crate::component::k3s::member::K3sMember;
+use crate::component::k3s::members::K3sMembers;
 use crate::exec::event::Outcome;
 use crate::exec::schedule::task::Work;
 use crate::facts::View;
-use crate::group::GroupId;
+use crate::facts::services::etcd::{EtcdRow, EtcdView};
 use crate::playbook;
-use crate::resource::Kind;
+use crate::playbook::group::GroupId;
 
 /// The groups that have a quorum: Patroni's etcd and the embedded etcd of K3s.
 const VOTING: [GroupId; 2] = [GroupId::ETCD, GroupId::K3S];
@@ -111,9 +114,9 @@ impl VoteTracker {
     /// down.
     fn bring_up(&mut self, cluster: &TestModel, view: &mut View, outcomes: &[(usize, Outcome)]) {
         for (step, outcome) in outcomes {
-            let group = match cluster.resources[*step].kind {
-                Kind::EtcdMembers(_) => GroupId::ETCD,
-                Kind::K3sMembers(_) => GroupId::K3S,
+            let group = match &cluster.resources[*step].kind {
+                other if other.is::<EtcdMembers>() => GroupId::ETCD,
+                other if other.is::<K3sMembers>() => GroupId::K3S,
                 _ => continue,
             };
             if *outcome == Outcome::Changed {
@@ -218,10 +221,14 @@ fn perturb_group(sim: &mut Simulation<'_>, group: GroupId) {
     }
     for (index, task) in &mut sim.schedule.tasks {
         task.has_change |= match &sim.cluster.resources[*index].kind {
-            Kind::EtcdMember(member) => kind == 2 && group == GroupId::ETCD && member.name == *name,
-            Kind::K3sMember(member) => kind == 2 && group == GroupId::K3S && member.name == *name,
-            Kind::EtcdMembers(_) => kind == 3 && group == GroupId::ETCD,
-            Kind::K3sMembers(_) => kind == 3 && group == GroupId::K3S,
+            other if let Some(member) = other.downcast::<EtcdMember>() => {
+                kind == 2 && group == GroupId::ETCD && member.name == *name
+            }
+            other if let Some(member) = other.downcast::<K3sMember>() => {
+                kind == 2 && group == GroupId::K3S && member.name == *name
+            }
+            other if other.is::<EtcdMembers>() => kind == 3 && group == GroupId::ETCD,
+            other if other.is::<K3sMembers>() => kind == 3 && group == GroupId::K3S,
             _ => false,
         };
     }
@@ -241,7 +248,7 @@ fn run_never_loses_quorum_or_disrupts_two_hosts() {
             }
             let breaks = tasks.keys().copied().filter(|_| rng.below(32) == 0).collect();
             let mut sim = Simulation::new(&cluster, tasks, &[].into(), seed);
-            for group in GroupId::ALL {
+            for &group in GroupId::built_in() {
                 set_group_formed(&mut sim.view, &cluster, group, ["n1", "n2", "n3"][rng.below(3)]);
             }
             for group in VOTING {

@@ -4,8 +4,8 @@
 use super::TestModel;
 use super::simulation::{SeededRng, Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::schedule::task::Work;
-use crate::group::GroupId;
 use crate::playbook;
+use crate::playbook::group::GroupId;
 
 const GROUPS: [GroupId; 3] = [GroupId::ETCD, GroupId::K3S, GroupId::PATRONI];
 

@@ -12,18 +12,19 @@ use super::TestModel;
 use super::plans::{self, observe_empty_hosts, plan};
 use super::simulation::set_group_formed;
 use super::test_cluster::offline_apply;
+use crate::component::etcd::member::EtcdMember;
 use crate::exec::event::Outcome;
 use crate::exec::journal::Journal;
 use crate::exec::lock::ClusterLock;
 use crate::exec::mutex::lock;
 use crate::exec::worker::Worker;
 use crate::exec::worker::health_poll::group_needs;
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::graph::Graph;
-use crate::group::{GroupId, Handover};
+use crate::plan::graph::Graph;
 use crate::plan::{Assessment, Plan};
-use crate::resource::{Change, Kind, Orphan, OrphanAction};
+use crate::playbook::expand::Resource;
+use crate::playbook::group::{GroupId, Handover};
+use crate::playbook::resource::{Change, Kind, Orphan, OrphanAction};
 
 /// Returns a cluster state in which the lab's etcd is bootstrapped and all members except `down` are
 /// healthy.
@@ -177,9 +178,10 @@ fn handover_script_addresses_the_leader() {
         let handover = Handover { operation: "move of the lead", from, to, to_id, client_impact: "" };
         let script = worker.hand_over_script(unit, "nas", &handover).unwrap();
         let member = |name: &str| {
-            let is = |r: &&Resource| matches!(&r.kind, Kind::EtcdMember(member) if member.name == name);
+            let is =
+                |r: &&Resource| r.kind.downcast::<EtcdMember>().is_some_and(|member| member.name == name);
             let found = TestModel::lab().resources.iter().find(is).unwrap();
-            let Kind::EtcdMember(member) = &found.kind else { panic!() };
+            let member = found.kind.downcast::<EtcdMember>().unwrap().clone();
             script.expose().contains(&member.client)
         };
         assert!(member(&handover.from) && !member(other), "{script:?}");

@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 
-use super::Worker;
-use super::describe_difference;
 use super::health_poll::{POLL_INTERVAL, VERIFY_SECONDS, pause_after_poll};
+use super::{Worker, describe_difference};
+use crate::base::quorum::majority;
 use crate::exec::announce::announce_handover;
 use crate::exec::batch::BatchStep;
 use crate::exec::batch::step_result::failure_message;
@@ -24,12 +24,11 @@ use crate::exec::journal::JournalRecord;
 use crate::exec::mutex::lock;
 use crate::exec::schedule::is_disruptive_change;
 use crate::exec::summary::{STOPPED, now};
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::group::{Formation, GroupId, Handover, Refusal, RefusalReason};
 use crate::plan::Assessment;
-use crate::quorum::majority;
-use crate::resource::{Change, Kind, Script};
+use crate::playbook::expand::Resource;
+use crate::playbook::group::{Formation, GroupId, Handover, Refusal, RefusalReason};
+use crate::playbook::resource::{Change, Kind, Script};
 
 /// The time that a newly started service has to respond before it is considered faulty.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
@@ -156,7 +155,7 @@ impl Worker<'_> {
     /// minority would create data without reaching quorum. It could not serve requests, and other
     /// members could not join it later.
     fn no_quorum_reason(&self, group: GroupId, ready: usize) -> Option<String> {
-        let is_member = |r: &&crate::expand::Resource| {
+        let is_member = |r: &&crate::playbook::expand::Resource| {
             r.group == Some(group) && r.rolling && r.makes_member() && matches!(r.kind, Kind::Unit(_))
         };
         let planned = self.planner.resources.iter().filter(is_member).count();
@@ -393,7 +392,7 @@ impl Worker<'_> {
         handover: &Handover,
     ) -> Result<Script, String> {
         let target = &self.planner.resources[index];
-        let is_same_member = |r: &crate::expand::Resource| {
+        let is_same_member = |r: &crate::playbook::expand::Resource| {
             r.group == target.group && r.item == target.item && r.host() == Some(host)
         };
         let script_of = |other: usize| {
@@ -508,7 +507,7 @@ impl Worker<'_> {
     /// ignored.
     pub(crate) fn check_newly_unhealthy(&self, group: GroupId, host: &str, view: &View) -> Option<Refusal> {
         let is_leaving = |other: &str| {
-            let is_orphaned_member = |r: &&crate::expand::Resource| {
+            let is_orphaned_member = |r: &&crate::playbook::expand::Resource| {
                 r.group == Some(group) && matches!(r.kind, Kind::Gone(_)) && r.host() == Some(other)
             };
             self.planner.resources.iter().any(|r| is_orphaned_member(&r))

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::Worker;
+use crate::base::shell::quote;
 use crate::exec::event::Event;
 use crate::exec::gather::{millis, probe_all};
 use crate::exec::mutex::lock;
 use crate::exec::summary::{STOPPED, now};
 use crate::facts::{Facts, Needs};
-use crate::group::GroupId;
-use crate::resource::Kind;
-use crate::shell::quote;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Kind;
 
 /// The number of seconds within which a member must become healthy after a cluster-wide change that
 /// is not verified yet.
@@ -31,9 +31,9 @@ pub(crate) async fn pause_after_poll(poll_started: Instant) {
 }
 
 /// Returns the facts to probe on each host in order to assess the health of the groups.
-pub(crate) fn group_needs(resources: &[crate::expand::Resource]) -> BTreeMap<String, Needs> {
+pub(crate) fn group_needs(resources: &[crate::playbook::expand::Resource]) -> BTreeMap<String, Needs> {
     let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
-    for (host, all) in crate::expand::needs(resources) {
+    for (host, all) in crate::playbook::expand::needs(resources) {
         let group = all.only_group_health();
         if group != Needs::default() {
             needs.insert(host, group);

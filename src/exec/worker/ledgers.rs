@@ -9,6 +9,7 @@ use data_encoding::HEXLOWER;
 use futures_util::future::join_all;
 
 use super::{Worker, describe_difference};
+use crate::base::shell::quote;
 use crate::exec::error::ApplyError;
 use crate::exec::event::Event;
 use crate::exec::gather::probe_all;
@@ -16,10 +17,9 @@ use crate::exec::journal::JournalRecord;
 use crate::exec::mutex::lock;
 use crate::exec::summary::{RunSummary, now};
 use crate::facts::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE};
-use crate::ledger::{Ledger, LedgerHeader, OwnedResource, VERSION};
+use crate::plan::ledger::{Ledger, LedgerHeader, OwnedResource, VERSION};
 use crate::plan::{Assessment, CURRENT_AFTER_PREFIX, Plan};
-use crate::resource::{Change, Kind, PRELUDE};
-use crate::shell::quote;
+use crate::playbook::resource::{Change, Kind, PRELUDE};
 
 /// The time limit for writing a ledger, which is only a few kilobytes.
 const WRITE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
@@ -163,7 +163,7 @@ impl Worker<'_> {
         summary: &mut RunSummary,
         should_probe: impl Fn(&str) -> bool,
     ) -> Result<Plan, ApplyError> {
-        let mut needs = crate::expand::needs(self.planner.resources);
+        let mut needs = crate::playbook::expand::needs(self.planner.resources);
         needs.retain(|host, _| should_probe(host));
         let gathered = probe_all(&self.connections.probers(), &needs, &*self.sink).await;
         let mut observed = lock(&self.observed);

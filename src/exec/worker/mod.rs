@@ -48,11 +48,11 @@ use super::step_action::StepAction;
 use super::summary::{RunSummary, now};
 use super::upload::Upload;
 use crate::facts::{Needs, View};
-use crate::ledger::{AppliedCommit, StoreRecord};
+use crate::plan::ledger::{AppliedCommit, StoreRecord};
 use crate::plan::{Assessment, ObservedState, Planner, Selection};
-use crate::redact::redact_value;
-use crate::resource::{BundleFile, Change, FieldChange, is_sensitive_field};
+use crate::playbook::resource::{BundleFile, Change, FieldChange, is_sensitive_field};
 use crate::secrets::Secrets;
+use crate::secrets::redact::redact_value;
 use crate::transport::Connection;
 
 /// The state that all concurrent work of a run shares. Resources are identified by their index.

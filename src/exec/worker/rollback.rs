@@ -17,6 +17,7 @@ use futures_util::future::join_all;
 
 use super::Worker;
 use super::health_poll::{VERIFY_SECONDS, pause_after_poll};
+use crate::base::shell::quote;
 use crate::exec::batch::BatchStep;
 use crate::exec::batch::step_result::failure_message;
 use crate::exec::error::ApplyError;
@@ -26,12 +27,11 @@ use crate::exec::lock::ClusterLock;
 use crate::exec::mutex::lock;
 use crate::exec::run::Apply;
 use crate::exec::summary::{RunSummary, now};
-use crate::expand::Resource;
 use crate::facts::View;
-use crate::group::GroupId;
 use crate::plan::{Assessment, ObservedState, Plan, Planner};
-use crate::resource::{Kind, Repair, Script, UnverifiedChange, VerificationStatus};
-use crate::shell::quote;
+use crate::playbook::expand::Resource;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::{Kind, Repair, Script, UnverifiedChange, VerificationStatus};
 
 /// The number of seconds that members have to become healthy after a rollback.
 const RECOVERY_SECONDS: u64 = if cfg!(test) { 3 } else { 60 };

@@ -1,8 +1,8 @@
 //! Checks that `cluster.acknowledged_warnings` lists only codes of warnings.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::codes::codes;
-use crate::problem::Problem;
 
 pub(crate) fn known_codes(inventory: &Inventory) -> Vec<Problem> {
     let built_in = codes().map(|(code, _)| code).filter(|code| code.starts_with("HAC-W"));

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use crate::base::problem::Problem;
 use crate::inventory::{Cidr, Inventory, Lan};
-use crate::problem::Problem;
 
 use super::free::{FreeAddresses, MachineAddress, is_subnet_wrong, machines};
 

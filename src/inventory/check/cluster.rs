@@ -1,7 +1,7 @@
 //! Rules for the inventory as a whole: its schema version, and that it has nodes.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 pub(crate) fn no_nodes(inventory: &Inventory) -> Vec<Problem> {
     if !inventory.node.is_empty() || inventory.is_written("node") {

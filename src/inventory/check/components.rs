@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::component::is_enabled;
 use crate::inventory::condition::Tables;
 use crate::inventory::declaration::{Declaration, Validation};
 use crate::inventory::suggest::nearest;
-use crate::problem::Problem;
 
 /// The maximum length of a value that a message quotes.
 const MAX_QUOTED_LENGTH: usize = 40;

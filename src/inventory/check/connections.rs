@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use crate::base::problem::Problem;
 use crate::inventory::connection::{Connection, Server};
 use crate::inventory::ports::reach;
+use crate::inventory::product::connections;
 use crate::inventory::{AllowedClients, Cidr, Host, Inventory, Name, PortRule, Transport};
-use crate::problem::Problem;
-use crate::registry::connections;
 
 const DATABASE_CLIENTS: &str = "postgres.allow";
 const SSH_CLIENTS: &str = "firewall.ssh_from";

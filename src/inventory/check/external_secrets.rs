@@ -1,7 +1,7 @@
 //! Rules for `[[secrets.external]]`.
 
+use crate::base::problem::Problem;
 use crate::inventory::{ExternalSecret, Inventory, SecretName};
-use crate::problem::Problem;
 use crate::secrets::{BUILTIN_SECRETS, CA_SECRET_NAME};
 
 const CODE: &str = "HAC-E244";

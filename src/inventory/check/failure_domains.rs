@@ -1,7 +1,7 @@
 //! Warnings about failure domains whose loss the cluster does not survive.
 
+use crate::base::problem::Problem;
 use crate::inventory::{FailureDomain, Host, Inventory, Votes};
-use crate::problem::Problem;
 
 /// Warns about each domain whose loss breaks a quorum.
 pub(crate) fn lost_quorums(inventory: &Inventory) -> Vec<Problem> {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::components::unmatched_selectors;
+use crate::base::problem::Problem;
 use crate::inventory::{Cidr, FirewallAllow, Host, Inventory};
-use crate::problem::Problem;
 
 /// Rejects a trusted network of `0.0.0.0/0`, which would disable the firewall.
 pub(crate) fn trusts_all_addresses(inventory: &Inventory) -> Vec<Problem> {

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use crate::base::problem::MAX_PROBLEMS;
 use crate::inventory::Inventory;
-use crate::problem::MAX_PROBLEMS;
 
 /// The static address of a machine, with the path of the key that sets it.
 pub(crate) struct MachineAddress {

@@ -1,7 +1,7 @@
 //! Rules for chains of SSH jump hosts.
 
+use crate::base::problem::Problem;
 use crate::inventory::{Host, Inventory, JumpHost};
-use crate::problem::Problem;
 
 /// Returns the path of the key that sets the jump hosts of `host`, and the table in which the user can
 /// override them for this node.

@@ -1,7 +1,7 @@
 //! Rules for the concurrency limits in `[limits]`.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 /// Rejects a concurrency limit of 0 in `[limits]`.
 pub(crate) fn zero_limits(inventory: &Inventory) -> Vec<Problem> {

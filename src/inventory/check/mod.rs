@@ -2,7 +2,7 @@
 //!
 //! The reader checks each value against its type, and the rules check the values against each other.
 //! This directory has the general rules, one module per subject. The rules for a product are in
-//! `component::NAME::checks`. `registry::checks` lists and runs all rules, so add a new rule there.
+//! `component::NAME::checks`. `component::registry::checks` lists and runs all rules, so add a new rule there.
 //!
 //! A rule depends only on the inventory and never contacts a node. An address rule also receives
 //! [`free::FreeAddresses`], so that its hint can suggest an unused address.
@@ -32,3 +32,12 @@ pub(crate) mod timing;
 pub(crate) mod tls;
 pub(crate) mod unused_keys;
 pub(crate) mod vip;
+
+use super::Inventory;
+use crate::base::problem::Problem;
+use crate::base::registry::Registry;
+
+/// Runs the general rules and those of the components, and returns all errors and warnings.
+pub(crate) static RULES: Registry<Rules> = Registry::new();
+
+type Rules = dyn Fn(&Inventory) -> Vec<Problem> + Sync;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 /// The names that a node cannot have, each with the reason.
 const RESERVED: &[(&str, &str)] = &[

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use crate::inventory::Inventory;
-use crate::inventory::PortRule;
+use crate::base::problem::Problem;
 use crate::inventory::component::is_enabled;
 use crate::inventory::ports::{Port, ports};
-use crate::problem::Problem;
+use crate::inventory::{Inventory, PortRule};
 
 /// Pairs of services that use the same port, with the nodes that run both.
 type Clashes = BTreeMap<(&'static str, &'static str, u16), (Port, Port, Vec<String>)>;

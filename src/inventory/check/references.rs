@@ -1,10 +1,10 @@
 //! Checks references to nodes and roles, and the dependencies between roles and between components.
 
 use super::components;
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::component::{component_of, is_enabled};
 use crate::inventory::suggest::nearest;
-use crate::problem::Problem;
 
 pub(crate) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 pub(crate) fn duplicate_names(inventory: &Inventory) -> Vec<Problem> {
     let mut seen = BTreeMap::new();

@@ -2,8 +2,8 @@
 
 use std::net::Ipv6Addr;
 
+use crate::base::problem::Problem;
 use crate::inventory::{Host, Inventory};
-use crate::problem::Problem;
 
 /// Reports an SSH host that also leads to another node.
 pub(crate) fn ambiguous(inventory: &Inventory) -> Vec<Problem> {

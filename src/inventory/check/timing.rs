@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 pub(crate) fn ssh(inventory: &Inventory) -> Vec<Problem> {
     let ssh = &inventory.ssh;

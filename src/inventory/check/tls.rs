@@ -1,8 +1,8 @@
 //! The rule for `cluster.min_tls_version`.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::cluster::TlsVersion;
-use crate::problem::Problem;
 
 /// The service parameters that `cluster.min_tls_version` sets.
 const PARAMETERS: [&str; 6] = [

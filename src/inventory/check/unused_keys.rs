@@ -1,7 +1,7 @@
 //! Warns about keys that are set but have no effect.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 /// A rule for a key that can be without effect: the key, the warning code, the condition under which the key
 /// has no effect, the message and the hint.

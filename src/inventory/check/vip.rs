@@ -2,9 +2,9 @@
 
 use std::net::Ipv4Addr;
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
-use crate::registry::config::Overlay;
+use crate::inventory::product::overlay::Overlay;
 
 use super::free::{FreeAddresses, is_subnet_wrong, machines};
 

@@ -6,11 +6,11 @@ use toml::de::DeTable;
 
 use super::Declaration;
 use super::read::{before_steps, leak};
-use crate::alias::{Alias, Aliases, Scope, declared_aliases};
+use crate::base::problem::Problem;
+use crate::base::span::Source;
+use crate::inventory::alias::{Alias, Aliases, Scope, declared_aliases};
 use crate::inventory::port_map::Number;
 use crate::inventory::syntax::deserialize::deserialization_problem;
-use crate::problem::Problem;
-use crate::span::Source;
 
 /// Returns the aliases of a playbook. `table` is its inventory table, if it has one.
 pub(in crate::inventory) fn read_aliases(

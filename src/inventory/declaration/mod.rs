@@ -32,7 +32,7 @@ use super::key::Key;
 use super::port_map::PortRule;
 use super::reader::{Node, Reader};
 use super::value::Value as _;
-use crate::span::Source;
+use crate::base::span::Source;
 
 pub(super) use self::aliases::{inherited_aliases, read_aliases, rename_settings};
 pub(super) use self::read::{Names, declaration};
@@ -156,7 +156,7 @@ impl Declaration {
     fn is_met(&self, when: &Condition, known: &Json, config: &Map<String, Json>) -> bool {
         let mut context = known.clone();
         context[self.name] = config.clone().into();
-        crate::alias::Aliases::built_in().add_deprecated_variables(&mut context);
+        crate::inventory::alias::Aliases::built_in().add_deprecated_variables(&mut context);
         when.holds(&Tables::new(&context), &context[self.name]).unwrap_or(true)
     }
 

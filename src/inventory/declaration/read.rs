@@ -12,13 +12,13 @@ use super::raw::{Body, Head, Header, RawValidation};
 use super::setting::{HOSTS, Setting};
 use super::validation::Validation;
 use super::{Declaration, Placement};
-use crate::alias::{Aliases, upgrade_playbook};
+use crate::base::problem::Problem;
+use crate::base::span::Source;
+use crate::inventory::alias::{Aliases, upgrade_playbook};
 use crate::inventory::condition::Condition;
 use crate::inventory::key::Key;
 use crate::inventory::suggest::nearest;
 use crate::inventory::syntax::deserialize::deserialization_problem;
-use crate::problem::Problem;
-use crate::span::Source;
 
 /// The built-in tables and roles, whose names a component cannot use.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use super::form::{Form, GIVEN_SECRET, KEY_TYPES, KeyCheck, SECRET, TYPES, Type, 
 use super::raw::{RawSetting, TypeName};
 use super::read::{DeclarationParser, is_valid_name, leak};
 use super::setting::{ENABLED, HOSTS, Setting};
-use crate::alias::Aliases;
+use crate::inventory::alias::Aliases;
 use crate::inventory::key::Key;
 use crate::inventory::value::text::Word;
 

@@ -1,9 +1,10 @@
 //! Translation of serde's errors for a malformed playbook into messages and hints.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use crate::problem::Problem;
-use crate::span::Source;
+use crate::base::problem::Problem;
+use crate::base::span::Source;
 
 use crate::inventory::suggest::nearest;
 
@@ -28,8 +29,11 @@ const UNTAGGED_ENUMS: &[(&str, &str, &str)] = &[
 
 /// Converts a deserialization error in a playbook into a problem with a hint.
 pub fn deserialization_problem(source: &Arc<Source>, error: &toml::de::Error) -> Problem {
-    let span = error.span().unwrap_or(0..0);
-    let (message, help) = translate(error.message());
+    deserialization_problem_at(source, error.span().unwrap_or(0..0), error.message())
+}
+
+pub fn deserialization_problem_at(source: &Arc<Source>, span: Range<usize>, serde_message: &str) -> Problem {
+    let (message, help) = translate(serde_message);
     Problem::error(source, "HAC-E082", span, message).help(help)
 }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::problem::Problem;
-use crate::span::Source;
+use crate::base::problem::Problem;
+use crate::base::span::Source;
 
 use crate::inventory::literal_secrets::redact;
 

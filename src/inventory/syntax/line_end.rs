@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use crate::problem::Problem;
-use crate::span::Source;
+use crate::base::problem::Problem;
+use crate::base::span::Source;
 
 /// Replaces each bare CR with LF. Returns the new text and the offset of the first replacement, or `None`
 /// if there is nothing to replace.

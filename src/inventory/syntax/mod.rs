@@ -18,8 +18,8 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error};
 
-use crate::problem::{MAX_PROBLEMS, Problem, Problems};
-use crate::span::Source;
+use crate::base::problem::{MAX_PROBLEMS, Problem, Problems};
+use crate::base::span::Source;
 
 use line_errors::{explain, looks_like_header};
 use single::lists_as_tables;

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::invalid::InvalidValue;
 use super::{Value, read_text};
 use crate::inventory::reader::{Node, Reader};
-use crate::pki::split_bundle;
+use crate::secrets::pki::split_bundle;
 
 /// One or more X.509 certificates in PEM format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

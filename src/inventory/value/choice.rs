@@ -9,9 +9,8 @@ use toml::de::DeValue;
 use super::characters::check_characters;
 use super::invalid::InvalidValue;
 use super::{Value, read_text};
-use crate::duration;
-use crate::inventory::reader::Node;
-use crate::inventory::reader::Reader;
+use crate::base::duration;
+use crate::inventory::reader::{Node, Reader};
 
 /// Defines an enum that is read from one of a fixed set of strings. The syntax is `Name: "expected values" {
 /// Variant = "text", ... }`.

@@ -8,8 +8,7 @@ use toml::de::DeValue;
 
 use super::Value;
 use super::invalid::InvalidValue;
-use crate::inventory::reader::Node;
-use crate::inventory::reader::Reader;
+use crate::inventory::reader::{Node, Reader};
 
 /// Versions that have Patroni support, a Debian package and upstream maintenance.
 const SUPPORTED: RangeInclusive<u32> = 14..=18;

@@ -26,7 +26,7 @@ use serde::Serialize;
 use toml::de::{DeTable, DeValue};
 
 use super::reader::{Node, Reader};
-use crate::span::Source;
+use crate::base::span::Source;
 use address::{AddressRange, Cidr, parse_ipv4};
 use characters::check_characters;
 use invalid::InvalidValue;

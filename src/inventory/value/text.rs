@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use serde::Serialize;
 
-use crate::age::check_recipient;
+use crate::secrets::age::check_recipient;
 
 use super::characters::{check_characters, not_empty, only, quoted};
 use super::dns_name::{dns_name, host_or_address, label};
@@ -17,8 +17,7 @@ use super::system_names::{extension_name, interface, package_version, postgres_n
 use super::time_zone::time_zone;
 use super::versions::{email, k3s, release, size};
 use super::{Value, read_text};
-use crate::inventory::reader::Node;
-use crate::inventory::reader::Reader;
+use crate::inventory::reader::{Node, Reader};
 
 macro_rules! text {
     ($($(#[doc = $doc:literal])+ $name:ident, $expects:literal, $check:expr $(, $normal:expr)?;)+) => {$(

@@ -150,3 +150,17 @@ write_first() {
     say "systemctl --quiet enable ${WORK_UNITS[*]:0:4}"
     say "systemctl start ${WORK_UNITS[*]}"
 }
+
+# make_applications DIR HOSTS APPLICATIONS: writes an inventory in which every host runs every application.
+make_applications() {
+    local dir=$1 number FIRST_HOST=101 SUBNET=10.100.0.0/16
+    mkdir -p "$dir"
+    mapfile -t HOSTS < <(hosts_named "$2")
+    {
+        write_inventory
+        printf '\n[docker]\n\n[edge]\nhosts = ["%s"]\n' "${HOSTS[0]}"
+        for ((number = 1; number <= $3; number++)); do
+            printf '\n[[app]]\nname  = "app%d"\nimage = "example/app:1"\nnames = ["app%d.example.org"]\n' "$number" "$number"
+        done
+    } >"$dir/cluster.toml"
+}

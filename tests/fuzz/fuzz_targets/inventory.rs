@@ -7,6 +7,7 @@ use hacluster::report::ui::OutputStyle;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
+    hacluster::component::register();
     match inventory::parse("cluster.toml", bytes) {
         Ok(inventory) => {
             inventory.context();

@@ -7,8 +7,8 @@ use std::collections::HashSet;
 use std::fs;
 use std::process::Command;
 
+use hacluster::base::quorum::{majority, would_removal_increase_margin};
 use hacluster::inventory;
-use hacluster::quorum::{majority, would_removal_increase_margin};
 
 use super::super::Cluster;
 

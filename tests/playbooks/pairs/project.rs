@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::sync::LazyLock;
 
+use hacluster::base::problem::{MAX_PROBLEMS, Problem, Problems, Severity};
 use hacluster::component::postgres::systems::SystemCompatibility;
-use hacluster::expand::expand;
 use hacluster::facts::{Fact, Facts, Hardware, HostIdentity, Interface};
 use hacluster::inventory::{self, Catalog, Host, Inventory};
+use hacluster::playbook::expand::expand;
+use hacluster::playbook::render::Renderer;
+use hacluster::playbook::resource::Kind;
 use hacluster::playbook::{self, Playbook};
-use hacluster::problem::{MAX_PROBLEMS, Problem, Problems, Severity};
-use hacluster::render::Renderer;
-use hacluster::resource::Kind;
 
 use super::factors::{Choice, Factors};
 use crate::cli::TestProject;

@@ -5,14 +5,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use hacluster::expand::{Resource, expand_stores};
+use hacluster::component::k3s::manifest::Manifest;
+use hacluster::component::nomad::job::NomadJob;
+use hacluster::component::patroni::dynamic_config::PatroniConfig;
 use hacluster::facts::Facts;
 use hacluster::inventory::{self, Catalog, Host, Inventory};
-use hacluster::lint::SshTarget;
-use hacluster::pki::{CertificateAuthority, LeafSpec};
-use hacluster::resource::Kind;
-use hacluster::secret::Secret;
+use hacluster::playbook::expand::{Resource, expand_stores};
+use hacluster::playbook::lint::SshTarget;
+use hacluster::playbook::resource::Kind;
 use hacluster::secrets::Secrets;
+use hacluster::secrets::pki::{CertificateAuthority, LeafSpec};
+use hacluster::secrets::secret::Secret;
 use serde_json::{Value, json};
 
 use super::project::Project;
@@ -69,7 +72,8 @@ impl ClusterRenderer {
         }
         cluster.secrets = shared.clone().into();
         let templates = Path::new(super::DIRECTORY).join("templates");
-        cluster.renderer = hacluster::render::Renderer::new(Some(&templates), Some(cluster.secrets.clone()));
+        cluster.renderer =
+            hacluster::playbook::render::Renderer::new(Some(&templates), Some(cluster.secrets.clone()));
         cluster
     }
 
@@ -154,9 +158,11 @@ fn fields_and_text(kind: &Kind) -> (Value, Option<String>) {
     match kind {
         Kind::File(file) => (json!(**file), exposed(&file.text)),
         Kind::Block(block) => (json!({}), exposed(&block.text)),
-        Kind::Manifest(manifest) => (json!({}), exposed(&manifest.text)),
-        Kind::NomadJob(job) => (json!({}), exposed(&job.text)),
-        Kind::PatroniConfig(dynamic) => (json!({}), Some(json!(dynamic.config).to_string())),
+        other if let Some(manifest) = other.downcast::<Manifest>() => (json!({}), exposed(&manifest.text)),
+        other if let Some(job) = other.downcast::<NomadJob>() => (json!({}), exposed(&job.text)),
+        other if let Some(dynamic) = other.downcast::<PatroniConfig>() => {
+            (json!({}), Some(json!(dynamic.config).to_string()))
+        }
         Kind::Command(command) => (json!({ "shell": [command.run, command.unless] }), None),
         Kind::Assert(assert) => (json!({ "shell": [assert.check] }), None),
         Kind::Wait(wait) => (json!({ "shell": [wait.run] }), None),

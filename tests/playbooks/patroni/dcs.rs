@@ -1,9 +1,10 @@
 //! Tests of the cluster-wide settings that Patroni stores in etcd.
 
-use hacluster::expand::Resource;
+use hacluster::component::patroni::dynamic_config::PatroniConfig;
+use hacluster::component::postgres::runtime_config::PostgresRuntimeConfig;
 use hacluster::facts::Facts;
-use hacluster::render::Renderer;
-use hacluster::resource::Kind;
+use hacluster::playbook::expand::Resource;
+use hacluster::playbook::render::Renderer;
 
 use crate::playbooks::{Cluster, NOW, lab_with};
 
@@ -14,14 +15,14 @@ fn cluster_wide_settings_are_the_same_in_etcd_and_in_the_bootstrap_section() {
         "parameters = { work_mem = \"8MB\", jit = false }\nmax_connections = 150",
     );
     let id = "cluster/patroni_config:dynamic-config";
-    let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
+    let config = cluster.resolved_kind(id, |_| ()).downcast::<PatroniConfig>().unwrap().clone();
     let postgresql = &config.config["postgresql"];
     assert_eq!(postgresql["parameters"]["work_mem"], "8MB");
     assert_eq!(postgresql["parameters"]["jit"], "off");
     assert_eq!(postgresql["parameters"]["max_connections"], 150);
     assert_eq!(config.config["ttl"], 30);
     let id = "node1/postgres_runtime_config:runtime-config";
-    let Kind::PostgresRuntimeConfig(live) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
+    let live = cluster.resolved_kind(id, |_| ()).downcast::<PostgresRuntimeConfig>().unwrap().clone();
     assert_eq!(live.config["cluster"], config.config);
     let yaml = cluster.file_text("node1/file:/etc/patroni/config.yml");
     let local = yaml.split_once("\n  parameters:\n").unwrap().1.split_once("\n\n").unwrap().0;
@@ -41,7 +42,7 @@ fn a_template_that_renders_invalid_json_is_reported_with_its_line() {
     std::fs::write(overrides.path().join("patroni/dcs.json.j2"), "{\n  \"ttl\": 30,\n}\n").unwrap();
     let cluster = Cluster::lab();
     let renderer = Renderer::new(Some(overrides.path()), None);
-    let of_cluster = |r: &&Resource| matches!(r.kind, Kind::PatroniConfig(_));
+    let of_cluster = |r: &&Resource| r.kind.is::<PatroniConfig>();
     let resource = cluster.resources.iter().find(of_cluster).unwrap();
     let error = resource.resolve(&renderer, None, &Facts::default(), NOW).unwrap_err().to_string();
     assert!(error.starts_with("patroni/dcs.json.j2, rendered:3:1: error[HAC-E080]: invalid JSON"), "{error}");
@@ -53,7 +54,7 @@ fn a_template_that_renders_invalid_json_is_reported_with_its_line() {
 fn a_crashed_primary_fails_over_immediately_only_in_synchronous_mode() {
     let timeout = |cluster: Cluster| {
         let id = "cluster/patroni_config:dynamic-config";
-        let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
+        let config = cluster.resolved_kind(id, |_| ()).downcast::<PatroniConfig>().unwrap().clone();
         config.config["primary_start_timeout"].clone()
     };
     let text = include_str!("../../../inventories/lab.toml");
@@ -79,7 +80,7 @@ fn synchronous_options_reach_patroni_only_when_they_are_set() {
         };
         assert_eq!(["node1", "nas"].map(has_tag), [false, true]);
         let id = "cluster/patroni_config:dynamic-config";
-        let Kind::PatroniConfig(patroni) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
+        let patroni = cluster.resolved_kind(id, |_| ()).downcast::<PatroniConfig>().unwrap().clone();
         ["synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"]
             .map(|key| patroni.config[key].to_string())
     };

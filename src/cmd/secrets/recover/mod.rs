@@ -19,20 +19,19 @@ use outcome::{Outcome, Recovery};
 use report::Report;
 use survey::{Sighting, Survey};
 
-use crate::age::AgeError;
-use crate::cli::Globals;
-use crate::cmd::block_on;
-use crate::connection::connect;
-use crate::error::{Exit, Failure, Reason};
+use crate::cmd::pipeline::snapshot;
+use crate::cmd::runtime::block_on;
 use crate::exec::now;
-use crate::pipeline::snapshot;
 use crate::plan::ObservedState;
 use crate::report::Reporter;
+use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
+use crate::secrets::age::AgeError;
 use crate::secrets::{BUILTIN_SECRETS, Salvage, Secrets, SecretsError, generation_number};
-use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{external_secrets, operator_key};
+use crate::workspace::{Workspace, external_secrets, operator_key};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;

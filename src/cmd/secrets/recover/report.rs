@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use serde_json::json;
 
 use super::outcome::{Outcome, Recovery};
-use crate::error::{Exit, Failure};
 use crate::plan::ObservedState;
+use crate::report::error::{Exit, Failure};
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, CA_SECRET_NAME, CaRotationStage, Secrets};

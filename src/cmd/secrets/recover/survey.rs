@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::extract::{candidates, placeholder};
-use crate::error::{Failure, Reason};
-use crate::expand::Resource;
 use crate::facts::{Fact, Facts, Needs};
-use crate::pki::split_bundle;
 use crate::plan::ObservedState;
-use crate::render::Renderer;
-use crate::resource::{Kind, sha256};
-use crate::secret::Secret;
+use crate::playbook::expand::Resource;
+use crate::playbook::render::Renderer;
+use crate::playbook::resource::{Kind, sha256};
+use crate::report::error::{Failure, Reason};
 use crate::secrets::CA_SECRET_NAME;
+use crate::secrets::pki::split_bundle;
+use crate::secrets::secret::Secret;
 use crate::workspace::Workspace;
 
 /// A file on a host, with the template output that it corresponds to.

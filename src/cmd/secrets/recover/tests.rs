@@ -4,11 +4,11 @@ use clap::Parser as _;
 use tempfile::TempDir;
 
 use super::*;
-use crate::cli::Cli;
+use crate::cmd::cli::Cli;
 use crate::facts::{Fact, Facts};
-use crate::ledger::Ledger;
-use crate::resource::Kind;
-use crate::secret::Secret;
+use crate::plan::ledger::Ledger;
+use crate::playbook::resource::Kind;
+use crate::secrets::secret::Secret;
 
 const AWKWARD: &str = r#"a "b" 'c' \d <e> ""f"" $g"#;
 

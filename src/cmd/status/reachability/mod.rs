@@ -13,12 +13,12 @@ pub(crate) mod firewall;
 
 use std::collections::BTreeMap;
 
+use crate::base::shell::{quote, words};
 use crate::exec::probe_all;
 use crate::facts::{Facts, Needs};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::report::endpoint::EndpointStatus;
-use crate::shell::{quote, words};
 use crate::transport::Prober;
 use crate::workspace::Workspace;
 use endpoint::{Endpoint, LISTENERS_QUERY, endpoints};

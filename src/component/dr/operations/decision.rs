@@ -2,11 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use crate::cli::{DemoteArgs, PromoteArgs};
-use crate::component::dr::config::{SLOT_PREFIX, slot_of_region};
 use crate::component::dr::facts::{MemberState, RegionState, Role};
-use crate::error::{Failure, Reason};
+use crate::inventory::product::dr::{SLOT_PREFIX, slot_of_region};
+use crate::report::error::{Failure, Reason};
 use crate::report::size::format_bytes;
+
+/// The risks of a promotion that the operator has accepted.
+#[derive(Debug, Default)]
+pub(crate) struct PromotionConsent {
+    /// The regions that are powered off or cut off from all clients.
+    pub(crate) fenced: Vec<String>,
+    pub(crate) accept_data_loss: bool,
+}
 
 /// The lag above which a planned switch would stop writes for too long.
 const MAX_SWITCH_LAG: u64 = 64 << 20;
@@ -61,7 +68,7 @@ fn check_related((name, state): NamedState<'_>, others: &[NamedState<'_>]) -> Re
 pub(crate) fn plan_promotion(
     target: NamedState<'_>,
     others: &[NamedState<'_>],
-    args: &PromoteArgs,
+    consent: &PromotionConsent,
 ) -> Result<Promotion, Failure> {
     let ((name, state), primary) = (target, find_primary(others)?);
     if state.role == Role::Primary {
@@ -83,13 +90,13 @@ pub(crate) fn plan_promotion(
             "if you intend that, remove `delay` from [dr] and run `hacluster apply` first",
         ));
     }
-    check_unlisted_regions(target, others, args)?;
+    check_unlisted_regions(target, others, consent)?;
     let Some(index) = primary else {
-        check_takeover(target, leader, others, args)?;
+        check_takeover(target, leader, others, consent)?;
         return check_senders(target, others).map(|()| Promotion::Takeover);
     };
     let lag = others[index].1.bytes_missing_from(leader) + leader.unreplayed_bytes;
-    check_switch(target, others[index], lag, args).map(|()| Promotion::Switch(index))
+    check_switch(target, others[index], lag, consent).map(|()| Promotion::Switch(index))
 }
 
 /// Returns the regions that have a replication slot although `dr.regions` does not list them. The names come
@@ -104,10 +111,10 @@ pub(crate) fn unlisted_regions<'a>(target: NamedState<'a>, others: &[NamedState<
 fn check_unlisted_regions(
     target: NamedState<'_>,
     others: &[NamedState<'_>],
-    args: &PromoteArgs,
+    consent: &PromotionConsent,
 ) -> Result<(), Failure> {
     let is_fenced =
-        |name: &str| args.fenced.iter().any(|fenced| slot_of_region(fenced) == slot_of_region(name));
+        |name: &str| consent.fenced.iter().any(|fenced| slot_of_region(fenced) == slot_of_region(name));
     unlisted_regions(target, others).into_iter().find(|name| !is_fenced(name)).map_or(Ok(()), |name| {
         let message = format!(
             "region {name} has a replication slot and may be the primary, but `dr.regions` does not list it"
@@ -143,12 +150,12 @@ fn check_switch(
     target: NamedState<'_>,
     primary: NamedState<'_>,
     lag: u64,
-    args: &PromoteArgs,
+    consent: &PromotionConsent,
 ) -> Result<(), Failure> {
     let ((name, state), (old_name, _)) = (target, primary);
     check_not_paused(primary)?;
     check_related(target, &[primary])?;
-    if args.fenced.iter().any(|fenced| fenced == old_name) {
+    if consent.fenced.iter().any(|fenced| fenced == old_name) {
         return Err(refusal(
             &format!("region {old_name} is not fenced: it accepts writes"),
             "omit --fenced to switch without losing data",
@@ -173,7 +180,7 @@ fn check_takeover(
     (name, state): NamedState<'_>,
     leader: &MemberState,
     others: &[NamedState<'_>],
-    args: &PromoteArgs,
+    consent: &PromotionConsent,
 ) -> Result<(), Failure> {
     for (other_name, other) in others {
         if other.role == Role::Unknown && state.is_streaming() {
@@ -184,7 +191,7 @@ fn check_takeover(
                 format!("restore SSH access to {other_name} for a planned switch, or power its nodes off"),
             ));
         }
-        if other.role == Role::Unknown && !args.fenced.iter().any(|fenced| fenced == other_name) {
+        if other.role == Role::Unknown && !consent.fenced.iter().any(|fenced| fenced == other_name) {
             let hint = format!(
                 "power its nodes off or cut them off from all clients, then pass --fenced {other_name}"
             );
@@ -200,7 +207,7 @@ fn check_takeover(
         } else {
             continue;
         };
-        if !args.accept_data_loss {
+        if !consent.accept_data_loss {
             return Err(refusal(&risk, format!("promote {other_name} instead, or pass --accept-data-loss")));
         }
     }
@@ -211,7 +218,7 @@ fn check_takeover(
 pub(crate) fn check_demotion(
     region: NamedState<'_>,
     primary: Option<NamedState<'_>>,
-    args: &DemoteArgs,
+    is_reinit: bool,
 ) -> Result<(), Failure> {
     let (name, state) = region;
     if state.config.is_null() {
@@ -222,7 +229,7 @@ pub(crate) fn check_demotion(
     }
     check_not_paused(region)?;
     match primary {
-        None if args.reinit || matches!(state.role, Role::Standby | Role::Fenced) => Err(refusal(
+        None if is_reinit || matches!(state.role, Role::Standby | Role::Fenced) => Err(refusal(
             &format!("there is no reachable primary region for {name} to follow"),
             "see `hacluster dr status`",
         )),

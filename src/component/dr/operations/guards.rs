@@ -1,11 +1,11 @@
 //! Checks that keep `apply` and other commands from harming a region.
 
-use super::decision::check_bootstrap;
 use super::region::{Region, open_all, states};
-use crate::component::dr::config::{is_initial_primary, other_regions, region_slot};
 use crate::component::dr::facts::{Role, is_standby_region};
-use crate::error::{Failure, Reason};
+use crate::component::dr::operations::decision::check_bootstrap;
+use crate::inventory::product::dr::{is_initial_primary, other_regions, region_slot};
 use crate::plan::ObservedState;
+use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 
 /// Fails if applying the inventory would cut a standby region off or create a second database.

@@ -5,18 +5,18 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 
-use crate::component::dr::config::members;
+use crate::base::shell::quote;
 use crate::component::dr::facts::{RegionState, probe_script};
-use crate::component::patroni::facts::PatroniEndpoint;
-use crate::connection::{checkout, connect};
-use crate::error::{Failure, Reason};
 use crate::exec::{HostResults, LockedHosts, now, probe_all};
 use crate::facts::Needs;
+use crate::facts::services::patroni::PatroniEndpoint;
+use crate::inventory::product::dr::members;
 use crate::plan::ObservedState;
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
-use crate::shell::quote;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
+use crate::workspace::connection::{checkout, connect};
 
 const PROGRAM: &str = "/usr/local/sbin/hacluster-region";
 const SCRIPT_TIMEOUT: Duration = Duration::from_mins(10);

@@ -2,10 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::decision::{Promotion, check_bootstrap, check_demotion, next_epoch, plan_promotion, rejoin_loss};
-use crate::cli::{DemoteArgs, PromoteArgs};
+use super::decision::{
+    Promotion, PromotionConsent, check_bootstrap, check_demotion, next_epoch, plan_promotion, rejoin_loss,
+};
 use crate::component::dr::facts::{MemberState, RegionState, Role, SlotState};
-use crate::error::Reason;
+use crate::report::error::Reason;
 
 /// Returns a region with one member, whose timelines end at the positions `ends`.
 fn region(role: Role, ends: &[u64]) -> RegionState {
@@ -36,15 +37,15 @@ fn promoted(role: Role, ends: &[u64]) -> RegionState {
     configured(region(role, ends), json!({ "promotion": { "epoch": 7, "timeline": 1 } }))
 }
 
-fn promote(us: &RegionState, eu: &RegionState, args: &PromoteArgs) -> Result<Promotion, Reason> {
-    plan_promotion(("us", us), &[("eu", eu)], args).map_err(|failure| failure.reason)
+fn promote(us: &RegionState, eu: &RegionState, consent: &PromotionConsent) -> Result<Promotion, Reason> {
+    plan_promotion(("us", us), &[("eu", eu)], consent).map_err(|failure| failure.reason)
 }
 
 #[test]
 fn a_switch_needs_a_current_standby() {
-    let (eu, args) = (region(Role::Primary, &[1 << 30]), PromoteArgs::default());
-    assert_eq!(promote(&streaming(&[1 << 30]), &eu, &args), Ok(Promotion::Switch(0)));
-    assert_eq!(promote(&eu, &eu, &args), Err(Reason::SplitBrain));
+    let (eu, consent) = (region(Role::Primary, &[1 << 30]), PromotionConsent::default());
+    assert_eq!(promote(&streaming(&[1 << 30]), &eu, &consent), Ok(Promotion::Switch(0)));
+    assert_eq!(promote(&eu, &eu, &consent), Err(Reason::SplitBrain));
     for us in [
         streaming(&[100]),
         region(Role::Standby, &[1 << 30]),
@@ -55,24 +56,24 @@ fn a_switch_needs_a_current_standby() {
         ),
         RegionState::default(),
     ] {
-        assert_eq!(promote(&us, &eu, &args), Err(Reason::Unsafe), "{us:?}");
+        assert_eq!(promote(&us, &eu, &consent), Err(Reason::Unsafe), "{us:?}");
     }
 }
 
 #[test]
 fn a_takeover_needs_fencing_that_nothing_contradicts() {
     let (us, lost) = (region(Role::Standby, &[100]), RegionState::default());
-    let fenced = PromoteArgs { fenced: vec!["eu".to_owned()], ..PromoteArgs::default() };
+    let fenced = PromotionConsent { fenced: vec!["eu".to_owned()], ..PromotionConsent::default() };
     assert_eq!(promote(&us, &lost, &fenced), Ok(Promotion::Takeover));
-    assert_eq!(promote(&us, &lost, &PromoteArgs::default()), Err(Reason::Unsafe));
+    assert_eq!(promote(&us, &lost, &PromotionConsent::default()), Err(Reason::Unsafe));
     assert_eq!(promote(&streaming(&[100]), &lost, &fenced), Err(Reason::Unsafe));
     assert_eq!(promote(&streaming(&[100]), &region(Role::Primary, &[100]), &fenced), Err(Reason::Unsafe));
 }
 
 #[test]
 fn a_takeover_loses_reachable_data_only_on_request() {
-    let (us, careful) = (region(Role::Fenced, &[100]), PromoteArgs::default());
-    let lossy = PromoteArgs { accept_data_loss: true, ..PromoteArgs::default() };
+    let (us, careful) = (region(Role::Fenced, &[100]), PromotionConsent::default());
+    let lossy = PromotionConsent { accept_data_loss: true, ..PromotionConsent::default() };
     assert_eq!(promote(&us, &region(Role::Fenced, &[100]), &careful), Ok(Promotion::Takeover));
     for eu in [
         region(Role::Fenced, &[101]),
@@ -98,11 +99,9 @@ fn rejoining_reports_the_wal_after_the_fork() {
 #[test]
 fn only_the_older_of_two_primaries_can_be_demoted() {
     let (old, new) = (region(Role::Primary, &[130]), promoted(Role::Primary, &[100, 900]));
-    assert!(check_demotion(("eu", &old), Some(("us", &new)), &DemoteArgs::default()).is_ok());
-    assert!(check_demotion(("us", &new), Some(("eu", &old)), &DemoteArgs::default()).is_err());
-    assert!(
-        check_demotion(("us", &new), None, &DemoteArgs { reinit: true, ..DemoteArgs::default() }).is_err()
-    );
+    assert!(check_demotion(("eu", &old), Some(("us", &new)), false).is_ok());
+    assert!(check_demotion(("us", &new), Some(("eu", &old)), false).is_err());
+    assert!(check_demotion(("us", &new), None, true).is_err());
 }
 
 #[test]
@@ -129,21 +128,21 @@ fn two_existing_databases_cannot_be_joined() {
 #[test]
 fn a_takeover_is_refused_while_wal_arrives_from_an_unlisted_server() {
     let (us, mut eu) = (streaming(&[100]), region(Role::Fenced, &[100]));
-    let lossy = PromoteArgs { accept_data_loss: true, ..PromoteArgs::default() };
+    let lossy = PromotionConsent { accept_data_loss: true, ..PromotionConsent::default() };
     assert_eq!(promote(&us, &eu, &lossy), Err(Reason::Unsafe));
     assert_eq!(promote(&region(Role::Standby, &[100]), &streaming(&[100]), &lossy), Err(Reason::Unsafe));
     // A standby with a single upstream address also streams from a fenced region.
     let slot = SlotState { is_streaming: true, ..SlotState::default() };
     eu.members.get_mut("node").unwrap().slots.insert("hacluster_region_us".to_owned(), slot);
-    assert_eq!(promote(&us, &eu, &PromoteArgs::default()), Ok(Promotion::Takeover));
+    assert_eq!(promote(&us, &eu, &PromotionConsent::default()), Ok(Promotion::Takeover));
 }
 
 #[test]
 fn a_region_that_only_has_a_slot_must_be_fenced() {
     let slots = json!({ "slots": { "hacluster_region_eu": {}, "hacluster_region_ap_south": {}, "own": {} } });
     let (us, eu) = (configured(region(Role::Standby, &[100]), slots), region(Role::Standby, &[100]));
-    assert_eq!(promote(&us, &eu, &PromoteArgs::default()), Err(Reason::Unsafe));
-    let fenced = PromoteArgs { fenced: vec!["ap-south".to_owned()], ..PromoteArgs::default() };
+    assert_eq!(promote(&us, &eu, &PromotionConsent::default()), Err(Reason::Unsafe));
+    let fenced = PromotionConsent { fenced: vec!["ap-south".to_owned()], ..PromotionConsent::default() };
     assert_eq!(promote(&us, &eu, &fenced), Ok(Promotion::Takeover));
 }
 

@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::component::ingress::config::Certificate;
 use crate::facts::Fact;
 use crate::inventory::Inventory;
-use crate::pki;
+use crate::inventory::product::ingress::Certificate;
 use crate::report::section::{HealthFindings, LineSeverity, StatusContext};
+use crate::secrets::pki;
 
 /// The certificate file that Traefik reads on each node, unless cert-manager manages the
 /// certificate.

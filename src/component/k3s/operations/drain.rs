@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use crate::base::shell::quote;
 use crate::facts::View;
-use crate::group::GroupId;
 use crate::inventory::Host;
-use crate::resource::Script;
-use crate::shell::quote;
+use crate::playbook::group::GroupId;
+use crate::playbook::resource::Script;
 
 const FUNCTIONS: &str = include_str!("drain.sh");
 

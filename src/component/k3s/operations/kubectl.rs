@@ -3,13 +3,12 @@
 //! kubectl does the merge, because the file may be in any format that kubectl accepts and may
 //! describe other clusters.
 
-use std::env;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, fs};
 
-use crate::error::{Failure, Reason};
-use crate::replace::{parent_dir, replace_file};
+use crate::base::replace::{parent_dir, replace_file};
+use crate::report::error::{Failure, Reason};
 
 /// Returns the first path in `KUBECONFIG`, or else `~/.kube/config`.
 pub(crate) fn default_kubeconfig_path() -> PathBuf {

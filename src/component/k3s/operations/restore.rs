@@ -11,9 +11,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::snapshots::SnapshotFile;
-use crate::error::{Failure, Reason};
+use crate::base::shell::words;
 use crate::exec::LockedHosts;
-use crate::shell::words;
+use crate::report::error::{Failure, Reason};
 
 const FUNCTIONS: &str = include_str!("restore.sh");
 /// The timeout for one step, which is longer than the timeouts in the script.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::error::{Failure, Reason};
 use crate::facts::{Fact, Facts};
+use crate::report::error::{Failure, Reason};
 
 /// The command that prints the modification time, size and path of each snapshot, including those that an
 /// earlier restore set aside.

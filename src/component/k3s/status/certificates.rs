@@ -7,8 +7,8 @@ use serde_json::json;
 
 use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
-use crate::pki;
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
+use crate::secrets::pki;
 
 const DATA: &str = "/var/lib/rancher/k3s";
 /// A certificate of each group that K3s issues together, relative to its data directory. An agent

@@ -1,7 +1,7 @@
 //! Reports in `status` whether K3s's snapshots reach the S3 bucket. K3s itself only logs a failed
 //! upload.
 
-use crate::component::k3s::facts::kubernetes::SnapshotTimes;
+use crate::facts::services::k3s::kubernetes::SnapshotTimes;
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 
 /// The seconds after which a snapshot that has not been uploaded counts as a problem.

@@ -1,7 +1,7 @@
 //! Rules for failover candidates, including the NAS.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 /// Rejects a NAS that is a failover candidate in synchronous mode, because Patroni never promotes an
 /// asynchronous replica in that mode.

@@ -1,8 +1,8 @@
 //! Validation of the synchronous replication settings.
 
-use crate::component::postgres::config::SynchronousMode;
+use crate::base::problem::Problem;
+use crate::inventory::product::postgres::SynchronousMode;
 use crate::inventory::{Host, Inventory};
-use crate::problem::Problem;
 
 const COUNT: &str = "postgres.synchronous_node_count";
 const STRICT: &str = "postgres.synchronous_mode_strict";

@@ -1,7 +1,7 @@
 //! Rules for Patroni's timeouts and intervals.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 /// The minimum values that Patroni enforces for its timing settings, in seconds.
 const MINIMA: [(&str, u32); 3] =

@@ -5,9 +5,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::discovery::RUNNING;
-use crate::component::postgres::facts::PostgresServer;
 use crate::component::postgres::psql::psql_script;
-use crate::resource::Script;
+use crate::facts::services::postgres::PostgresServer;
+use crate::playbook::resource::Script;
 
 const ADOPT: &str = include_str!("adopt.py");
 

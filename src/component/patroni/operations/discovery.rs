@@ -1,8 +1,8 @@
 //! The probe that discovers a Patroni cluster or a standalone PostgreSQL server that hacluster did not set up.
 
 use super::standalone::SERVER_FUNCTIONS;
-use crate::component::postgres::config::existing::ExistingSettings;
-use crate::shell::quote;
+use crate::base::shell::quote;
+use crate::inventory::product::postgres::existing::ExistingSettings;
 
 /// Python helpers that find the Patroni running on a host.
 pub(crate) const RUNNING: &str = include_str!("running.py");

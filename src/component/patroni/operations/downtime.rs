@@ -2,8 +2,8 @@
 
 use crate::component::patroni::synchronous::SynchronousSettings;
 use crate::facts::View;
-use crate::group::GroupId;
 use crate::inventory::Host;
+use crate::playbook::group::GroupId;
 
 /// Returns whether the inventory has another member that may become the primary instead of `host`.
 pub(crate) fn has_successor(hosts: &[Host], host: &Host) -> bool {

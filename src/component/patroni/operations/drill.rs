@@ -1,9 +1,9 @@
 //! The scripts with which `hacluster drill` injects faults and observes their effect. Every fault
 //! ends without intervention.
 
+use crate::base::shell::quote;
 use crate::component::patroni::mount_guard;
 use crate::inventory::Cidr;
-use crate::shell::quote;
 
 const WITNESS: &str = include_str!("witness.py");
 

@@ -7,9 +7,9 @@ use futures_util::future::try_join_all;
 
 use super::adopt;
 use super::adopt::{AdoptionState, PatroniOwner};
-use crate::connection::unlocked_hosts::UnlockedHosts;
-use crate::error::{Failure, Reason};
+use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
+use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 
 use crate::component::patroni::rest::wait_until_running_script;
-use crate::error::{Failure, Reason};
 use crate::exec::LockedHosts;
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 
 /// The timeout for stopping or starting Patroni. A clean stop ends with a checkpoint, for which the

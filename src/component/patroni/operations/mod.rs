@@ -2,9 +2,8 @@
 //!
 //! `discovery` reads the settings of an existing cluster for `init`. `existing_cluster` inspects and
 //! stops its Patroni with the scripts in `adopt`. `members` stops and starts all members for a major
-//! upgrade, `maintenance_timer` ends maintenance mode, and `drill` has the scripts that inject faults.
+//! upgrade, and `drill` has the scripts that inject faults.
 //! `standalone` adopts a server that has no Patroni.
-//! `failover` promotes a member when Patroni cannot elect one.
 //!
 //! The calling command obtains the confirmation and, where one is needed, the cluster lock.
 
@@ -13,7 +12,5 @@ pub(crate) mod discovery;
 pub(crate) mod downtime;
 pub(crate) mod drill;
 pub(crate) mod existing_cluster;
-pub(crate) mod failover;
-pub(crate) mod maintenance_timer;
 pub(crate) mod members;
 pub(crate) mod standalone;

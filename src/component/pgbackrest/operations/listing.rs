@@ -12,13 +12,13 @@ use serde_json::json;
 use super::recovery_agent;
 use crate::component::pgbackrest::archiver::Archiver;
 use crate::component::pgbackrest::{Backups, Catalog, Damage, Instance};
-use crate::connection::connect;
-use crate::error::{Failure, Reason};
 use crate::facts::{Fact, Facts, Needs};
 use crate::report::Reporter;
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Connection;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
 
 /// The backups of one instance.
 pub(crate) struct Listing {

@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::connection::host_agent::HostAgent;
-use crate::error::{Failure, Reason};
+use crate::report::error::{Failure, Reason};
+use crate::workspace::connection::host_agent::HostAgent;
 
 /// The state of the PostgreSQL instance on one host.
 #[derive(Debug, Clone, Default, Deserialize)]

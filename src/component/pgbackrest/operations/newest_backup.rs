@@ -11,13 +11,13 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::base::shell::quote;
 use crate::component::pgbackrest::catalog::is_corrupt;
-use crate::connection::connect;
-use crate::error::{Failure, Reason};
 use crate::report::Reporter;
-use crate::shell::quote;
+use crate::report::error::{Failure, Reason};
 use crate::transport::Connection;
 use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
 
 const PARALLEL_FILES: usize = 4;
 const FILE_TIMEOUT: Duration = Duration::from_hours(1);

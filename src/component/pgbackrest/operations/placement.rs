@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use super::members::MemberState;
 use crate::component::pgbackrest::Lsn;
-use crate::error::{Failure, Reason};
+use crate::report::error::{Failure, Reason};
 use crate::report::size::format_bytes;
 
 /// The extra disk space, in bytes, for the replayed WAL and for the live server to keep writing.

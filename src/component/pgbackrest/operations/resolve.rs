@@ -8,15 +8,15 @@ use serde_json::json;
 
 use super::recovery_agent::read_catalog;
 use super::session::Session;
+use crate::base::shell::quote;
 use crate::component::pgbackrest::{
     Catalog, History, Lsn, RecoveryPlan, RecoveryStop, Target, Unresolvable, cluster_zone, format_time,
 };
-use crate::connection::host_agent::HostAgent;
-use crate::error::{Failure, Reason};
 use crate::exec::{Event, EventSink as _};
 use crate::report::Reporter;
-use crate::shell::quote;
+use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
+use crate::workspace::connection::host_agent::HostAgent;
 
 /// The number of segments that one search request downloads.
 const BATCH: usize = 8;

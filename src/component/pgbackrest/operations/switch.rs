@@ -8,11 +8,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::session::Session;
+use crate::base::shell::quote;
 use crate::component::pgbackrest::operations::repository::repository_host;
-use crate::connection::host_agent::HostAgent;
-use crate::error::{Exit, Failure};
 use crate::exec::{StopSignals, wait_for_signals};
-use crate::shell::quote;
+use crate::report::error::{Exit, Failure};
+use crate::workspace::connection::host_agent::HostAgent;
 
 /// The timeout of the backup that follows a restore, which allows for terabytes over a slow link.
 const BACKUP_TIMEOUT: Duration = Duration::from_hours(48);

@@ -1,7 +1,7 @@
 //! Rules for the keys that give PostgreSQL the user's own server certificate.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 /// Each key of `[postgres]` with a key that it requires.
 const REQUIREMENTS: [(&str, &str); 3] =

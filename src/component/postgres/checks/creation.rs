@@ -1,10 +1,10 @@
 //! Rules for the options with which a database is created: its encoding, locale and template.
 
 use super::objects::major_version;
-use crate::component::postgres::config::locale::{ENCODINGS, LibcLocale, is_same_name};
-use crate::component::postgres::config::objects::PostgresDatabase;
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
+use crate::inventory::product::postgres::locale::{ENCODINGS, LibcLocale, is_same_name};
+use crate::inventory::product::postgres::objects::PostgresDatabase;
 
 /// The key, message and hint of an error.
 type KeyError = (&'static str, String, String);

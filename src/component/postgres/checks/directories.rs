@@ -1,8 +1,8 @@
 //! Rules for the data directories of PostgreSQL and etcd.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::value::path::{normal, within};
-use crate::problem::Problem;
 
 /// The home directories that packages create. Each entry holds the path, the service, and the
 /// inventory key that may point into the directory.

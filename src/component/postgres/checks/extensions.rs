@@ -1,9 +1,9 @@
 //! Rules for declared extensions and their packages.
 
 use super::parameters::problem_at_key;
-use crate::component::postgres::config::server::Server;
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
+use crate::inventory::product::postgres::server::Server;
 
 const CODE: &str = "HAC-E182";
 

@@ -1,7 +1,7 @@
 //! Rejects PostgreSQL parameter values that would prevent failover, recovery or drift repair.
 
+use crate::base::problem::Problem;
 use crate::inventory::{Inventory, Scalar};
-use crate::problem::Problem;
 
 /// A forbidden parameter value: the parameter's name, a test for the value, the error message and
 /// the hint.

@@ -1,8 +1,8 @@
 //! Rules for `[[postgres.grant]]`.
 
-use crate::component::postgres::config::objects::{GrantOn, PostgresGrant, Privilege};
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
+use crate::inventory::product::postgres::objects::{GrantOn, PostgresGrant, Privilege};
 
 pub(crate) fn errors(inventory: &Inventory) -> Vec<Problem> {
     let each = inventory.postgres.grant.iter().enumerate();

@@ -1,8 +1,8 @@
 //! Rules for `[[postgres.hba]]`, the client authentication rules of `pg_hba.conf`.
 
-use crate::component::postgres::config::objects::{HbaType, PostgresHba};
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
+use crate::inventory::product::postgres::objects::{HbaType, PostgresHba};
 
 use super::objects::{database_names, undeclared_name, user_names};
 

@@ -1,6 +1,6 @@
 //! Inventory rules for PostgreSQL: its parameters, directories and declared objects.
 //!
-//! Parameters are checked against the catalog in `postgres_settings`. `registry::checks` lists the rules,
+//! Parameters are checked against the catalog in `postgres_settings`. `component::registry::checks` lists the rules,
 //! and `inventory::check` describes the conventions that they follow.
 
 pub(crate) mod certificate;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::component::postgres::config::objects::{PostgresDatabase, PostgresInstance, PostgresUser};
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
+use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance, PostgresUser};
 use crate::inventory::suggest::nearest;
-use crate::problem::Problem;
 use crate::secrets::BUILTIN_SECRETS;
 
 /// The names that a declared user may not have, each with the reason. They are SQL or `pg_hba.conf`

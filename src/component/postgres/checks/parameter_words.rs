@@ -1,8 +1,8 @@
 //! Rules for PostgreSQL parameters that have the type string but accept only certain keywords.
 
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::suggest::nearest;
-use crate::problem::Problem;
 
 use super::parameters::parameters;
 

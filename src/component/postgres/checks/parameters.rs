@@ -1,11 +1,11 @@
 //! Rules for the names and values in `[postgres.parameters]`.
 
-use crate::component::postgres::config::percentage::is_percentage;
+use crate::base::problem::Problem;
+use crate::inventory::product::postgres::percentage::is_percentage;
+use crate::inventory::product::postgres_settings::{PostgresSetting, find, majors, names};
 use crate::inventory::suggest::nearest;
 use crate::inventory::value::time_zone::{renamed, suggest_zone, time_zones};
 use crate::inventory::{Inventory, Scalar};
-use crate::postgres_settings::{PostgresSetting, find, majors, names};
-use crate::problem::Problem;
 
 /// Parameters that the user cannot set directly, each with the key or program that sets it.
 const MANAGED: &[(&str, &str)] = &[

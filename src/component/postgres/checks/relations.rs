@@ -1,9 +1,9 @@
 //! Rules for PostgreSQL settings that are valid individually but together prevent the server from
 //! starting.
 
+use crate::base::problem::Problem;
+use crate::inventory::product::postgres_settings::find;
 use crate::inventory::{Inventory, Scalar};
-use crate::postgres_settings::find;
-use crate::problem::Problem;
 
 /// Returns a parameter's configured or default value, in the parameter's base unit.
 fn amount(inventory: &Inventory, name: &str) -> Option<f64> {

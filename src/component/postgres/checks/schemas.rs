@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::objects::{database_names, undeclared_name, user_names};
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::problem::Problem;
 
 pub(crate) fn errors(inventory: &Inventory) -> Vec<Problem> {
     let (mut problems, mut seen) = (Vec::new(), BTreeMap::new());

@@ -7,10 +7,10 @@ use serde_json::Value as Json;
 use super::parameters::{
     is_valid_name, key, literal, problem_at_key, unknown_parameter_hint, unknown_parameter_message,
 };
-use crate::component::postgres::config::percentage::is_percentage;
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::postgres_settings::{PostgresSetting, SettingType, find, names};
-use crate::problem::Problem;
+use crate::inventory::product::postgres::percentage::is_percentage;
+use crate::inventory::product::postgres_settings::{PostgresSetting, SettingType, find, names};
 
 /// Directives and hidden parameters that postgresql.conf accepts and `pg_settings` does not list.
 const UNLISTED_NAMES: [&str; 7] = [

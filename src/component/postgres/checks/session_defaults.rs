@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use super::objects::{database_names, major_version, undeclared_name};
 use super::parameters::problem_at_key;
 use super::server_parameters;
-use crate::component::postgres::config::objects::PostgresInstance;
+use crate::base::problem::Problem;
+use crate::inventory::product::postgres::objects::PostgresInstance;
+use crate::inventory::product::postgres_settings::find;
 use crate::inventory::{Inventory, Scalar};
-use crate::postgres_settings::find;
-use crate::problem::Problem;
 
 pub(crate) fn errors(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();

@@ -1,9 +1,9 @@
 //! Rules for replication slots.
 
 use super::objects::{database_names, undeclared_name};
-use crate::component::postgres::config::objects::{PostgresInstance, PostgresSlot, SlotType};
+use crate::base::problem::Problem;
+use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresSlot, SlotType};
 use crate::inventory::{Inventory, Scalar};
-use crate::problem::Problem;
 
 const CODE: &str = "HAC-E067";
 

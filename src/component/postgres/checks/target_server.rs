@@ -1,9 +1,9 @@
 //! Checks that the `instance` key of a user, database, grant or `pg_hba` rule names an enabled server.
 
-use crate::component::postgres::config::objects::PostgresInstance;
+use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::component::is_enabled;
-use crate::problem::Problem;
+use crate::inventory::product::postgres::objects::PostgresInstance;
 
 pub(crate) fn disabled_servers(inventory: &Inventory) -> Vec<Problem> {
     let postgres = &inventory.postgres;

@@ -1,13 +1,13 @@
 //! Rules for `postgres.memory`, percentages of memory and the parameters of single nodes.
 
 use super::parameters::{problem_at_key, unknown_parameter_hint, unknown_parameter_message, value_problem};
-use crate::component::postgres::config::percentage::{is_percentage, percentage_of};
-use crate::component::postgres::config::server::Server;
-use crate::component::postgres::config::sizing::node_parameters as parameters_of;
+use crate::base::problem::Problem;
+use crate::inventory::product::postgres::percentage::{is_percentage, percentage_of};
+use crate::inventory::product::postgres::server::Server;
+use crate::inventory::product::postgres::sizing::node_parameters as parameters_of;
+use crate::inventory::product::postgres_settings::{PostgresSetting, SettingType, find};
 use crate::inventory::value::size::mebibytes;
 use crate::inventory::{Inventory, Scalar};
-use crate::postgres_settings::{PostgresSetting, SettingType, find};
-use crate::problem::Problem;
 
 const MIN_BUDGET_MIB: u64 = 256;
 /// The size of two WAL segments, below which PostgreSQL does not start.

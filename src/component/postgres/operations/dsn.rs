@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 
-use crate::component::postgres::config::objects::{PostgresDatabase, PostgresInstance};
-use crate::error::{Failure, Reason};
-use crate::escape;
+use crate::base::escape;
+use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance};
+use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 

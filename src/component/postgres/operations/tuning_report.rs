@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-use crate::component::postgres::config::server::{PRELOAD, Parameters, Server, derived};
 use crate::component::postgres::tuning::budget::Share;
 use crate::component::postgres::tuning::node::TunedNode;
 use crate::inventory::Inventory;
+use crate::inventory::product::postgres::server::{PRELOAD, Parameters, Server, derived};
 use crate::report::table::format_table;
 
 /// A part of the report, in both output formats.

@@ -1,6 +1,6 @@
 //! The script that upgrades a server's data to another major version with `pg_upgrade`.
 
-use crate::shell::words;
+use crate::base::shell::words;
 
 const UPGRADE: &str = include_str!("upgrade.sh");
 

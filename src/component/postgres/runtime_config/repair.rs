@@ -2,10 +2,10 @@
 //! outside Patroni, has Patroni rewrite its files, and waits until the server has loaded them.
 
 use super::implicit_settings::{INITDB_SETTINGS, PATRONI_MANAGED};
-use crate::component::postgres::facts::PostgresServer;
-use crate::resource::change::{Change, FieldChange, Fields};
-use crate::shell::quote;
-use crate::sql::{literal, literals};
+use crate::base::shell::quote;
+use crate::base::sql::{literal, literals};
+use crate::facts::services::postgres::PostgresServer;
+use crate::playbook::resource::change::{Change, FieldChange, Fields};
 
 pub(super) struct ConfigRepair<'a> {
     pub server: &'a PostgresServer,

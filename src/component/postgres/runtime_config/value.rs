@@ -1,7 +1,7 @@
 //! Compares the values of PostgreSQL settings across notations, such as `4GB` and 524288 pages of 8
 //! kB.
 
-use crate::component::postgres::facts::SettingFact;
+use crate::facts::services::postgres::SettingFact;
 
 /// The size of each unit in bytes or microseconds. Units are case-sensitive in PostgreSQL.
 const UNITS: [(&str, f64); 11] = [

@@ -3,9 +3,9 @@
 use crate::component::postgres::server_certificate::CERTIFICATE_PATH;
 use crate::facts::Needs;
 use crate::inventory::Inventory;
-use crate::pki::parse_certificate;
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 use crate::report::text::pluralize;
+use crate::secrets::pki::parse_certificate;
 
 /// The number of remaining days below which the certificate counts as a problem.
 const MINIMUM_DAYS: usize = 14;

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
+use crate::base::shell::words;
 use crate::facts::{Fact, Needs};
 use crate::inventory::Inventory;
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
-use crate::shell::words;
 
 /// The collations that objects name. The filter comes first, because loading every ICU collation is slow.
 const NAMED_COLLATIONS: &str = "with used as materialized (select * from pg_collation

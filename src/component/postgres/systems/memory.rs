@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::component::postgres::config::sizing::NodeSizing;
+use crate::base::problem::Problem;
 use crate::component::postgres::tuning::node::TunedNode;
 use crate::facts::Facts;
 use crate::inventory::memory::reservations;
+use crate::inventory::product::postgres::sizing::NodeSizing;
 use crate::inventory::{Host, Inventory};
-use crate::problem::Problem;
 
 /// The largest part of a node's memory that `shared_buffers` may take.
 const MAX_BUFFERS_PERCENT: u64 = 80;

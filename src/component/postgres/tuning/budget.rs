@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
-use crate::component::postgres::config::percentage::percentage_of;
-use crate::component::postgres::config::sizing::{NodeSizing, ServerSizing};
-use crate::postgres_settings::rows;
+use crate::inventory::product::postgres::percentage::percentage_of;
+use crate::inventory::product::postgres::sizing::{NodeSizing, ServerSizing};
+use crate::inventory::product::postgres_settings::rows;
 
 pub(super) const PODS: &str = "pods";
 /// The weight of pods, and of a NAS's own services. It equals that of the cluster's server.

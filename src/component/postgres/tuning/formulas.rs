@@ -1,9 +1,9 @@
 //! The formulas that derive a server's parameters from its memory budget, its CPUs and its disk.
 
 use super::budget::round_down;
-use crate::component::postgres::config::server::{Derived, Parameters, derived};
-use crate::component::postgres::config::sizing::Workload;
 use crate::facts::Volume;
+use crate::inventory::product::postgres::server::{Derived, Parameters, derived};
+use crate::inventory::product::postgres::sizing::Workload;
 
 /// The resources of one server.
 pub(super) struct Formulas {

@@ -7,10 +7,10 @@ use serde_json::json;
 
 use super::budget::{Budget, PODS};
 use super::formulas::Formulas;
-use crate::component::postgres::config::percentage::{is_percentage, percentage_of};
-use crate::component::postgres::config::server::{Parameters, derived, values};
-use crate::component::postgres::config::sizing::{NodeSizing, ServerSizing};
 use crate::facts::Hardware;
+use crate::inventory::product::postgres::percentage::{is_percentage, percentage_of};
+use crate::inventory::product::postgres::server::{Parameters, derived, values};
+use crate::inventory::product::postgres::sizing::{NodeSizing, ServerSizing};
 
 /// The services of a node, sized for its hardware.
 pub(crate) struct TunedNode<'h> {

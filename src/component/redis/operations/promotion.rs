@@ -9,8 +9,8 @@ use serde::Serialize;
 
 use crate::component::redis::facts::RedisRole::{Primary, ReadOnly, Unavailable};
 use crate::component::redis::facts::{RedisState, SCRIPT};
-use crate::error::{Failure, Reason};
 use crate::exec::LockedHosts;
+use crate::report::error::{Failure, Reason};
 
 /// The timeout for one call of the script, which is longer than the script's own timeouts.
 const CALL_TIMEOUT: Duration = Duration::from_secs(90);

@@ -2,8 +2,8 @@
 
 use super::status::redis_command;
 use crate::inventory::Inventory;
+use crate::playbook::resource::Script;
 use crate::report::status::ClusterStatus;
-use crate::resource::Script;
 
 /// Returns the host of the Redis primary, if Sentinel manages exactly one primary.
 pub(crate) fn primary_host(status: &ClusterStatus) -> Option<&str> {

@@ -9,8 +9,8 @@ export LC_ALL=C.UTF-8
 LAB=$(readlink -f "$(dirname "${BASH_SOURCE[0]}")/../..")
 # shellcheck source=../../lib/layout.sh
 . "$LAB/lib/layout.sh"
-for part in "$LAB"/../../src/sandbox/scripts/*.sh "$LAB"/lib/{prepare,kubernetes}.sh; do
-    # shellcheck source=../../../../src/sandbox/scripts/common.sh
+for part in "$LAB"/../../src/cmd/rehearse/sandbox/scripts/*.sh "$LAB"/lib/{prepare,kubernetes}.sh; do
+    # shellcheck source=../../../../src/cmd/rehearse/sandbox/scripts/common.sh
     . "$part"
 done
 # shellcheck source=../../lib/guest.sh

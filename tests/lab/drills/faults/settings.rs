@@ -2,8 +2,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hacluster::pki::{CertificateAuthority, LeafSpec};
-use hacluster::secret::Secret;
+use hacluster::secrets::pki::{CertificateAuthority, LeafSpec};
+use hacluster::secrets::secret::Secret;
 
 use super::{APPLY, fault_drill, postmasters, run_and_recover};
 use crate::cluster::VOTERS;

@@ -7,13 +7,13 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::SERVER_FUNCTIONS;
-use crate::component::postgres::config::existing::is_configurable;
-use crate::connection::unlocked_hosts::UnlockedHosts;
-use crate::error::{Failure, Reason};
-use crate::scram;
-use crate::secret::Secret;
-use crate::shell::quote;
+use crate::base::shell::quote;
+use crate::inventory::product::postgres::existing::is_configurable;
+use crate::report::error::{Failure, Reason};
+use crate::secrets::scram;
+use crate::secrets::secret::Secret;
 use crate::workspace::Workspace;
+use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 
 const PROBE_TIMEOUT: Duration = Duration::from_mins(2);
 /// Allows for a checkpoint, a shutdown, Patroni's start and a rollback.

@@ -1,6 +1,6 @@
 //! Validation of the source's URL. The import agent parses the URL with libpq.
 
-use crate::error::{Failure, Reason};
+use crate::report::error::{Failure, Reason};
 
 /// Rejects a URL that has another scheme or contains a password. The errors do not repeat the URL.
 pub(crate) fn check_source_url(url: &str) -> Result<(), Failure> {

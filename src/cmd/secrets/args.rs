@@ -1,0 +1,54 @@
+//! The arguments and help text of `secrets`.
+
+use clap::Subcommand;
+
+/// Manage the cluster's passwords and keys.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SecretsCommand {
+    /// Generate the secrets, or encrypt the existing ones.
+    ///
+    /// If [secrets] in the inventory lists recipients, secrets.toml is encrypted to secrets.age. The
+    /// plaintext file is deleted only after the encrypted file has been read back. Before generating
+    /// secrets, this command connects to the nodes to check that none was set up with other secrets.
+    Init,
+    /// List the name, kind and uses of each secret, without its value.
+    List,
+    /// Print the value of a secret.
+    ///
+    /// Nothing else is printed, so scripts can use `PGPASSWORD=$(hacluster secrets get postgres-shop)`.
+    Get {
+        /// The name of the secret, as shown by `secrets list`.
+        name: String,
+    },
+    /// Set the value of a secret.
+    ///
+    /// The value is read from the terminal without echo, or from standard input. It cannot be passed as
+    /// an argument.
+    Set {
+        /// The name of the secret; the inventory refers to `shop` as `secret://shop`.
+        name: String,
+    },
+    /// Edit the secrets in $EDITOR.
+    ///
+    /// The temporary file is kept in memory and deleted when the editor exits. Without a terminal, the
+    /// editor must be set explicitly, and it runs without standard input and output.
+    Edit,
+    /// Generate new values for the next `apply` to roll out.
+    Rotate {
+        /// The names of the secrets, as shown by `secrets list`.
+        #[arg(required = true, value_name = "NAME")]
+        names: Vec<String>,
+    },
+    /// Re-encrypt the secrets to the recipients in the inventory.
+    Rekey,
+    /// Rebuild a lost or unreadable secrets file from the nodes.
+    ///
+    /// Reads passwords and the backup passphrase back from the nodes' configuration files, and reissues
+    /// the CA and passwords that nodes store only as hashes. An existing file is saved in
+    /// secrets.replaced/. No node changes until the next `apply`.
+    Recover {
+        /// Continue if a secret is stored only on an unreachable node.
+        #[arg(long)]
+        allow_missing: bool,
+    },
+}

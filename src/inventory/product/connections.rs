@@ -1,0 +1,89 @@
+//! The connections between built-in components that `postgres.allow`, `firewall.ssh_from` or
+//! `[[firewall.restrict]]` can block. A port that is always open to its clients' role needs no entry.
+
+use crate::inventory::connection::{Connection, Server};
+use crate::inventory::host::Host;
+use crate::inventory::product::app::DockerApp;
+use crate::inventory::tables::{DeclaredTable, Tables};
+
+fn from_role<'h>(hosts: &'h [Host], role: &str, client: &str, port: &'static str) -> Connection<'h> {
+    Connection {
+        client: client.to_owned(),
+        nodes: hosts.iter().filter(|host| host.has(role)).collect(),
+        container_network: None,
+        port,
+        server: Server::Any,
+        is_login: false,
+    }
+}
+
+/// Returns the connections of the inventory. Those without a client or a server have no effect.
+pub(crate) fn all<'h>(tables: &'h Tables, hosts: &'h [Host]) -> Vec<Connection<'h>> {
+    let from = |role, client, port| from_role(hosts, role, client, port);
+    let mut all = vec![
+        from("haproxy", "HAProxy", "postgres").login(),
+        from("haproxy", "HAProxy", "patroni"),
+        from("base", "the log agent", "logs"),
+    ];
+    all.extend(["monitoring-prometheus", "logs", "traces"].map(|port| from("grafana", "Grafana", port)));
+    if tables.setting("grafana.timescaledb_user").is_some_and(serde_json::Value::is_string) {
+        all.push(from("grafana", "Grafana", "timescaledb").login());
+    }
+    if tables.vip.database.is_some() {
+        all.push(from("pgbouncer", "PgBouncer", "postgres").login());
+        all.push(from("pgbouncer", "PgBouncer", "patroni"));
+        all.push(from("monitoring", "the probe of the database VIP", "postgres"));
+    }
+    if tables.enabled_tables("geodns").iter().any(|name| name.text("check") == "primary") {
+        all.push(from("gdnsd", "gdnsd", "patroni"));
+    }
+    all.extend(of_backups(tables, hosts));
+    let apps = tables.enabled_tables("app").into_iter().filter(|_| tables.has_built_in("app"));
+    all.extend(apps.flat_map(|app| to_database(tables, hosts, app)));
+    all
+}
+
+fn of_backups<'h>(tables: &'h Tables, hosts: &'h [Host]) -> Vec<Connection<'h>> {
+    let Some(backup) = tables.enabled_tables("backup").pop() else { return Vec::new() };
+    let from = |role, client, port| from_role(hosts, role, client, port);
+    let host = backup.text("host");
+    match backup.text("repository") {
+        "sftp" => [from("patroni", "pgBackRest", "ssh"), from("data_backup", "the data backup", "ssh")]
+            .map(|connection| Connection { server: Server::Named(host), ..connection })
+            .into(),
+        "tls" => {
+            let nodes = hosts.iter().filter(|other| other.name == host).collect();
+            vec![Connection { nodes, ..from("backup", "the backup job", "patroni") }]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the connections that an application makes with the `DATABASE_URL` of `templates/app/`.
+fn to_database<'h>(tables: &'h Tables, hosts: &'h [Host], app: DeclaredTable<'h>) -> Vec<Connection<'h>> {
+    let has_own_url = ["env", "secrets"].iter().any(|key| app.values[key].get("DATABASE_URL").is_some());
+    if app.text("database").is_empty() || has_own_url {
+        return Vec::new();
+    }
+    let (has_migration, has_cluster_env) =
+        (!app.texts("migrate").is_empty(), app.values["cluster_env"] == true);
+    let client = format!("the application {}", app.text("name"));
+    let mut direct = from_role(hosts, "k3s_node", &client, "postgres").login();
+    let is_on_docker = !tables.k3s.enabled.on();
+    if is_on_docker {
+        let app = DockerApp { table: app, is_on_nomad: tables.has_built_in("nomad") };
+        direct.nodes = hosts.iter().filter(|host| app.runs_on(host)).collect();
+    }
+    direct.container_network =
+        if is_on_docker { tables.container_network() } else { Some(tables.k3s.pod_cidr) };
+    let has_local_proxy = tables.setting("haproxy.local").is_some_and(|local| *local == true)
+        && direct.nodes.iter().all(|host| host.has("haproxy"));
+    let proxied = if (is_on_docker || has_cluster_env) && hosts.iter().any(|host| host.has("pgbouncer")) {
+        Connection { port: "pgbouncer", ..direct.clone() }
+    } else if is_on_docker && has_local_proxy {
+        Connection { port: "haproxy-write", server: Server::OwnNode, ..direct.clone() }
+    } else {
+        return vec![direct];
+    };
+    [proxied].into_iter().chain(has_migration.then_some(direct)).collect()
+}

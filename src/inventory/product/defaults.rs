@@ -1,0 +1,92 @@
+//! The inventory defaults that depend on another key. These defaults are resolved before
+//! validation.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use serde_json::Value as Json;
+
+use super::tables::{BuiltIn, distinctive_setting};
+use crate::inventory::product::postgres::objects::default_password_name;
+use crate::inventory::reader::Spans;
+use crate::inventory::time_count::{Milliseconds, Seconds};
+use crate::inventory::value::Switch;
+use crate::inventory::{AddressRange, Cidr};
+
+/// Keys whose default [`resolve`] derives from another key, each paired with that source key.
+pub(crate) const DERIVED_DEFAULTS: &[(&str, &str)] = &[
+    ("postgres.ttl", "postgres.preset"),
+    ("postgres.loop_wait", "postgres.preset"),
+    ("postgres.retry_timeout", "postgres.preset"),
+    ("etcd.heartbeat_interval", "postgres.preset"),
+    ("etcd.election_timeout", "postgres.preset"),
+    ("etcd.enabled", "postgres.enabled"),
+    ("postgres.allow", "network.subnet"),
+    ("postgres.data", "postgres.version"),
+    ("vip.virtual_router_id", "vip.database"),
+    ("metallb.pool", "vip.ingress"),
+    ("ingress.hostnames", "cloudflare.hostname"),
+];
+
+/// Fills in the defaults that depend on other keys, so that the inventory holds every effective value.
+pub(crate) fn resolve(tables: &mut BuiltIn, spans: &Spans) {
+    resolve_database(tables, spans);
+    resolve_edge(tables);
+    if let (false, Some(region)) = (spans.contains_key("s3.region"), tables.s3.aws_region()) {
+        tables.s3.region = region;
+    }
+}
+
+/// Returns the network of Docker's containers, if `[docker]` is enabled.
+pub(crate) fn container_network(declared: &BTreeMap<&str, Json>) -> Option<Cidr> {
+    let docker = declared.get("docker").filter(|docker| docker["enabled"] == true)?;
+    docker.get(distinctive_setting("docker")?)?;
+    let (address, prefix) = docker["subnet"].as_str()?.split_once('/')?;
+    Some(Cidr::new(address.parse().ok()?, prefix.parse().ok()?))
+}
+
+/// Adds the container network to the default of `postgres.allow`, because a container connects to
+/// its own node from its container address.
+pub(crate) fn admit_containers(tables: &mut BuiltIn, declared: &BTreeMap<&str, Json>, spans: &Spans) {
+    if !spans.contains_key("postgres.allow") {
+        tables.postgres.allow.extend(container_network(declared));
+    }
+}
+
+fn resolve_database(tables: &mut BuiltIn, spans: &Spans) {
+    let near = tables.near();
+    let (postgres, etcd) = (&mut tables.postgres, &mut tables.etcd);
+    let timing = postgres.preset.timing();
+    postgres.ttl.get_or_insert(Seconds(timing.ttl));
+    postgres.loop_wait.get_or_insert(Seconds(timing.loop_wait));
+    postgres.retry_timeout.get_or_insert(Seconds(timing.retry_timeout));
+    etcd.heartbeat_interval.get_or_insert(Milliseconds(timing.heartbeat_interval));
+    etcd.election_timeout.get_or_insert(Milliseconds(timing.election_timeout));
+    if !spans.contains_key("etcd.enabled") {
+        etcd.enabled = Switch(postgres.enabled.on());
+    }
+    if postgres.allow.is_empty() {
+        postgres.allow = near;
+    }
+    for user in postgres.user.iter_mut().filter(|user| user.login && user.set_password) {
+        user.password = user.password.take().or_else(|| Some(default_password_name(user)));
+    }
+    let data = format!("/var/lib/postgresql/{}/{}", postgres.version, tables.cluster.name);
+    postgres.data.get_or_insert_with(|| data.as_str().into());
+    if let (None, Some(vip)) = (tables.vip.virtual_router_id, tables.vip.database) {
+        tables.vip.virtual_router_id = Some(u32::from(vip.octets()[3]));
+    }
+}
+
+fn resolve_edge(tables: &mut BuiltIn) {
+    if let (true, Some(vip)) = (tables.metallb.pool.is_empty(), tables.vip.ingress) {
+        tables.metallb.pool.push(AddressRange::single(vip));
+    }
+    if tables.cloudflare.enabled.on() && tables.ingress.hostnames.is_empty() {
+        tables.ingress.hostnames.push(tables.cloudflare.hostname.clone());
+        tables.ingress.hostnames.extend(tables.cloudflare.additional_hostnames.iter().cloned());
+    }
+    if tables.firewall.ssh_from.is_empty() {
+        tables.firewall.ssh_from.push(Cidr::new(Ipv4Addr::UNSPECIFIED, 0));
+    }
+}

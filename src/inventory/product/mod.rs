@@ -1,0 +1,20 @@
+//! The inventory tables of the built-in products, with their defaults, ports and connections.
+//!
+//! These are plain data that every later layer may read. The rules that validate them are in `component`.
+
+pub mod postgres_settings;
+pub mod tables;
+pub(crate) mod defaults;
+pub(crate) mod port_map;
+pub(crate) mod connections;
+pub(crate) mod app;
+pub mod cloudflare;
+pub(crate) mod dr;
+pub(crate) mod edge;
+pub mod etcd;
+pub mod ingress;
+pub mod k3s;
+pub mod metallb;
+pub(crate) mod overlay;
+pub mod postgres;
+pub(crate) mod proxmox;

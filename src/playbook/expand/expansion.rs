@@ -1,0 +1,305 @@
+//! Iteration over nodes, steps and items, and detection of steps that declare the same resource.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use arcstr::ArcStr;
+use minijinja::context;
+use minijinja::value::{Serde, Value};
+use serde_json::Value as Json;
+
+use super::Resource;
+use crate::base::problem::{Problem, Problems};
+use crate::base::shared::Shared;
+use crate::base::span::{Source, SourceLocation};
+use crate::playbook::render::Renderer;
+use crate::playbook::resource::paths::path_error;
+use crate::playbook::resource::{Kind, OnChange, Unit};
+use crate::playbook::{Playbook, Step, StepKind};
+
+/// The maximum length of an `each` list on one node.
+const MAX_ITEMS: usize = 10_000;
+
+pub(super) struct Expansion<'a> {
+    /// The inventory's template variables, shared by all resources.
+    context: Value,
+    pub(super) renderer: &'a Renderer,
+    pub(super) resources: Vec<Resource>,
+    /// Whether another playbook creates the members of the current playbook's group, as Patroni's playbook
+    /// does for keepalived's.
+    pub(super) guest: bool,
+    /// The playbooks that run after the current one.
+    pub(super) dependents: Vec<ArcStr>,
+    /// The index in `resources` of each id.
+    index_by_id: HashMap<ArcStr, usize>,
+    /// A cache of the current playbook's resource kinds, by step name and rendered table. A step without
+    /// template expressions is stored under `Json::Null`.
+    pub(super) kind_cache: HashMap<(ArcStr, Json), Kind>,
+}
+
+/// One evaluation of a playbook step: for one node and, if the step has `each`, for one item.
+pub(super) struct StepInstance<'a> {
+    pub(super) playbook: &'a Playbook,
+    pub(super) step: &'a Step,
+    host: &'a str,
+    /// `host` as a one-element list, shared by the node's resources.
+    hosts: &'a Shared<Vec<String>>,
+    item: Option<&'a Json>,
+    pub(super) context: Shared<Value>,
+}
+
+impl<'a> Expansion<'a> {
+    pub(super) fn new(context: &Json, renderer: &'a Renderer) -> Self {
+        Self {
+            context: Value::from(Serde(context)),
+            renderer,
+            resources: Vec::new(),
+            guest: false,
+            dependents: Vec::new(),
+            index_by_id: HashMap::new(),
+            kind_cache: HashMap::new(),
+        }
+    }
+
+    /// Adds the fields of `more` to the template variable `computed`.
+    pub(super) fn extend_computed(&mut self, more: &impl serde::Serialize) {
+        let computed = self.context.get_attr("computed").unwrap_or_default();
+        let computed = context! { ..Value::from(Serde(more)), ..computed };
+        self.context = context! { computed => computed, ..self.context.clone() };
+    }
+
+    pub(super) fn expand_playbook(&mut self, playbook: &Playbook, host: &Json) -> Result<(), Problems> {
+        let Some((name, context)) = host["name"].as_str().zip(self.host_context(playbook, host)?) else {
+            return Ok(());
+        };
+        let context = Shared::from(context);
+        let all = self.each_items(playbook.each.as_ref(), &playbook.source, &context)?;
+        let hosts = &Shared::from(vec![name.to_owned()]);
+        for step in playbook.steps() {
+            let instance = |item, context| StepInstance { playbook, step, host: name, hosts, item, context };
+            if step.uses_item {
+                let own = step
+                    .each
+                    .as_ref()
+                    .map(|each| self.each_items(Some(each), &step.location.source, &context));
+                for item in own.transpose()?.as_ref().unwrap_or(&all) {
+                    self.expand_step(&instance(Some(item), with_item(item, &context).into()))?;
+                }
+            } else {
+                self.expand_step(&instance(None, context.clone()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the template variables of `playbook` on `host`, or `None` if the playbook does not run there.
+    pub(super) fn host_context(&self, playbook: &Playbook, host: &Json) -> Result<Option<Value>, Problems> {
+        if !host["roles"].as_array().is_some_and(|roles| roles.iter().any(|r| r == &playbook.on)) {
+            return Ok(None);
+        }
+        let context = context! { host => Value::from(Serde(host)), ..self.context.clone() };
+        Ok(self.is_enabled(playbook.when.as_ref(), &playbook.source, &context)?.then_some(context))
+    }
+
+    pub(super) fn is_enabled(
+        &self,
+        when: Option<&(String, std::ops::Range<usize>)>,
+        source: &Arc<Source>,
+        context: &Value,
+    ) -> Result<bool, Problems> {
+        let Some((text, span)) = when else { return Ok(true) };
+        let value = self.renderer.expression(text, &location(source, span), context)?;
+        Ok(value.is_true())
+    }
+
+    pub(super) fn each_items(
+        &self,
+        each: Option<&(String, std::ops::Range<usize>)>,
+        source: &Arc<Source>,
+        context: &Value,
+    ) -> Result<Vec<Json>, Problems> {
+        each.map_or(Ok(Vec::new()), |(text, span)| self.evaluate_list(text, &location(source, span), context))
+    }
+
+    fn evaluate_list(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Vec<Json>, Problems> {
+        let value = self.renderer.expression(text, at, context)?;
+        if let Some(count) = value.len().filter(|count| *count > MAX_ITEMS) {
+            let message = format!("the list has {count} items, but the limit is {MAX_ITEMS}");
+            return Err(Problem::error(&at.source, "HAC-E081", at.span.clone(), message).into());
+        }
+        let json = serde_json::to_value(&value).unwrap_or_default();
+        Ok(if let Json::Array(items) = json { items } else { Vec::new() })
+    }
+
+    fn expand_step(&mut self, instance: &StepInstance<'_>) -> Result<(), Problems> {
+        if !self.is_enabled(instance.step.when.as_ref(), &instance.step.location.source, &instance.context)? {
+            return Ok(());
+        }
+        let kinds = self.kinds(instance)?;
+        let units = self.notified_units(instance)?;
+        for kind in kinds {
+            check_paths(instance.step, &kind)?;
+            let action = |unit: &Unit| (unit.full_name(), unit.action_for(&kind.manage().paths()));
+            let notifies = units.iter().map(action).collect();
+            self.add_resource(instance, kind, notifies)?;
+        }
+        Ok(())
+    }
+
+    fn add_resource(
+        &mut self,
+        instance: &StepInstance<'_>,
+        kind: Kind,
+        notifies: Vec<(String, OnChange)>,
+    ) -> Result<(), Problems> {
+        let once = instance.step.once;
+        // Record the item only if it comes from the playbook's `each` list. A step's own `each` list is
+        // unrelated to that list.
+        let item = instance.item.filter(|_| instance.step.each.is_none());
+        let item = item.map(|item| item["name"].as_str().map_or_else(|| item.to_string(), str::to_owned));
+        let owner = if once.is_some() { "cluster" } else { instance.host };
+        let suffix = item.as_ref().filter(|i| !kind.label().contains(*i)).map(|i| format!("@{i}"));
+        let id = ArcStr::from(format!("{owner}/{}{}", kind.label(), suffix.unwrap_or_default()));
+        if let Some(first) = self.index_by_id.get(&id) {
+            return self.merge_duplicate(instance, &kind, *first);
+        }
+        self.index_by_id.insert(id.clone(), self.resources.len());
+        self.resources.push(Resource {
+            id,
+            hosts: instance.hosts.clone(),
+            once,
+            kind,
+            playbook: instance.playbook.name.clone(),
+            step: instance.step.name.clone(),
+            item,
+            phase: instance.step.phase,
+            rolling: instance.step.rolling,
+            confirm: instance.step.confirm,
+            serial: instance.step.serial,
+            group: instance.playbook.group,
+            guest: self.guest,
+            limit: instance.step.limit.clone(),
+            notifies,
+            location: instance.step.location.clone(),
+            context: instance.context.clone(),
+        });
+        Ok(())
+    }
+
+    /// Handles a duplicate id. A run-once step gains a candidate node, and a package or repository that
+    /// two playbooks require is merged. So is a directory that a playbook shares with one that it runs after.
+    /// Any other duplicate is an error.
+    fn merge_duplicate(
+        &mut self,
+        instance: &StepInstance<'_>,
+        kind: &Kind,
+        first: usize,
+    ) -> Result<(), Problems> {
+        let first = &mut self.resources[first];
+        if first.once.is_some()
+            && first.step == instance.step.name
+            && first.playbook == instance.playbook.name
+        {
+            first.hosts.push(instance.host.to_owned());
+            return Ok(());
+        }
+        if let (Kind::Package(package), Kind::Package(other)) = (&mut first.kind, kind) {
+            package.on = package.on.union(&other.on);
+            // The package belongs to the step that requires it earliest.
+            if instance.step.phase < first.phase {
+                (first.playbook, first.group) = (instance.playbook.name.clone(), instance.playbook.group);
+                (first.step, first.phase) = (instance.step.name.clone(), instance.step.phase);
+                first.location = instance.step.location.clone();
+            }
+            return Ok(());
+        }
+        if let (Kind::AptRepository(first), Kind::AptRepository(other)) = (&mut first.kind, kind)
+            && first.merge(other)
+        {
+            return Ok(());
+        }
+        if share_directory(first, instance, kind, &self.dependents) {
+            return Ok(());
+        }
+        let location = &instance.step.location;
+        Err(Problem::error(
+            &location.source,
+            "HAC-E087",
+            location.span.clone(),
+            format!("{} is already managed by another step", first.id),
+        )
+        .help(format!(
+            "step {:?} of playbook {} also manages it; remove one of the steps",
+            first.step, first.playbook
+        ))
+        .into())
+    }
+
+    fn notified_units(&self, instance: &StepInstance<'_>) -> Result<Vec<Unit>, Problems> {
+        let mut found = Vec::new();
+        for (name, _) in &instance.step.notify {
+            let Some(target) = instance.playbook.steps().iter().find(|s| &s.name == name) else { continue };
+            let StepKind::One(Kind::Unit(unit)) = &target.kind else { continue };
+            let contexts = if target.uses_item && instance.item.is_none() {
+                // If the unit is declared once per `each` item and the notifying step is not, notify the
+                // units of all items.
+                let playbook = instance.playbook;
+                let items = self.each_items(playbook.each.as_ref(), &playbook.source, &instance.context)?;
+                items.iter().map(|item| with_item(item, &instance.context)).collect()
+            } else {
+                vec![Value::clone(&instance.context)]
+            };
+            for context in contexts {
+                // Skip a unit whose `when` condition excludes this node or item.
+                if self.is_enabled(target.when.as_ref(), &target.location.source, &context)? {
+                    found.push(self.fill::<Unit>(unit, &target.location, &context)?);
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// Returns whether `first` and `kind` are the same directory in two playbooks of which one runs after the other.
+/// The directory then belongs to the playbook that runs first.
+fn share_directory(
+    first: &mut Resource,
+    instance: &StepInstance<'_>,
+    kind: &Kind,
+    dependents: &[ArcStr],
+) -> bool {
+    if !matches!((&first.kind, kind), (Kind::Directory(one), Kind::Directory(other)) if **one == **other) {
+        return false;
+    }
+    if dependents.contains(&first.playbook) {
+        (first.playbook, first.group) = (instance.playbook.name.clone(), instance.playbook.group);
+        (first.step, first.location) = (instance.step.name.clone(), instance.step.location.clone());
+        return true;
+    }
+    instance.playbook.needs.iter().any(|name| *name == first.playbook)
+}
+
+/// Rejects a path that is not absolute and normalized, because its target would not be obvious.
+fn check_paths(step: &Step, kind: &Kind) -> Result<(), Problems> {
+    let SourceLocation { source, span } = &*step.location;
+    let written = source.text.get(span.clone()).unwrap_or_default();
+    let invalid = kind
+        .manage()
+        .paths()
+        .into_iter()
+        .find_map(|path| Some((path, path_error(path, written.contains("{{"))?)));
+    let Some((path, reason)) = invalid else { return Ok(()) };
+    let offset = written.find(&format!("\"{path}\"")).map(|at| span.start + at);
+    let location = offset.map_or(span.clone(), |at| at..at + path.len() + 2);
+    let message = format!("step {:?} cannot use {path:?}: {reason}", step.name);
+    let help = "use an absolute, normalized path such as \"/etc/app/app.conf\"";
+    Err(Problem::error(source, "HAC-E034", location, message).help(help).into())
+}
+
+pub(super) fn with_item(item: &Json, context: &Value) -> Value {
+    context! { it => Value::from(Serde(item)), ..context.clone() }
+}
+
+pub(super) fn location(source: &Arc<Source>, span: &std::ops::Range<usize>) -> SourceLocation {
+    SourceLocation { source: Arc::clone(source), span: span.clone() }
+}

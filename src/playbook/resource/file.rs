@@ -1,0 +1,219 @@
+//! The `file` resource: a regular file with a given content, mode and owner.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::change::{ActualState, Change, Fields, fields};
+use super::paths::{owner_prerequisites, parent_prerequisites};
+use super::removable::absent_if_other_type;
+use super::{
+    Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script,
+};
+use crate::base::shell::{quote, words};
+use crate::facts::{Fact, Facts, Needs, PathType, View};
+use crate::playbook::lint::Lint;
+use crate::secrets::secret::Secret;
+
+/// The directory from which systemd reads units that do not belong to a package.
+const SYSTEMD_UNIT_DIR: &str = "/etc/systemd/system/";
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct File {
+    pub path: String,
+    /// The name of a template, which may read secrets and `host.facts`.
+    #[serde(default)]
+    pub template: Option<String>,
+    /// The literal content, for a file of a line or two.
+    #[serde(default)]
+    pub content: Option<String>,
+    #[serde(default = "root")]
+    pub owner: String,
+    #[serde(default = "root")]
+    pub group: String,
+    #[serde(default = "mode")]
+    pub mode: String,
+    /// The service's own validation command, in which `%s` is the path of the new content.
+    #[serde(default)]
+    pub validate: Option<String>,
+    /// The built-in check for the content's format.
+    #[serde(default)]
+    pub lint: Option<Lint>,
+    /// The values, by dotted name, that parsing the content must yield, whatever characters they
+    /// contain.
+    #[serde(default)]
+    pub expect: BTreeMap<String, String>,
+    #[serde(default)]
+    pub absent: bool,
+    /// Whether to take over an existing file that hacluster does not manage.
+    #[serde(default)]
+    pub overwrite: bool,
+    /// Whether the file is written only if it is missing. Its service maintains the content
+    /// afterwards, so only the owner and mode are compared.
+    #[serde(default)]
+    pub create_only: bool,
+    #[serde(skip)]
+    pub text: Option<Secret>,
+}
+
+pub(super) fn root() -> String {
+    "root".to_owned()
+}
+
+fn mode() -> String {
+    "0644".to_owned()
+}
+
+impl File {
+    /// Creates a file resource with the given content, owned by root and with mode 0644.
+    pub fn literal(path: &str, content: &str) -> Self {
+        Self {
+            path: path.to_owned(),
+            template: None,
+            content: Some(content.to_owned()),
+            owner: root(),
+            group: root(),
+            mode: mode(),
+            validate: None,
+            lint: None,
+            expect: BTreeMap::new(),
+            absent: false,
+            overwrite: false,
+            create_only: false,
+            text: None,
+        }
+    }
+}
+
+/// Pads a mode to four digits, as the probe reports it: `644` becomes `0644`.
+pub(super) fn normalize_mode(mode: &str) -> String {
+    format!("{mode:0>4}")
+}
+
+/// Returns the SHA-256 of `text` in lower-case hex.
+pub(crate) fn sha256(text: &str) -> String {
+    data_encoding::HEXLOWER.encode(&Sha256::digest(text.as_bytes()))
+}
+
+/// Returns the actual state of `path`, with the fields of a file.
+pub(super) fn actual_file_state(path: &str, host: &Facts) -> ActualState {
+    match host.paths.get(path) {
+        None => ActualState::Unreadable(format!("{path} was not probed")),
+        Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+        Some(Fact::Absent) => ActualState::Absent,
+        Some(Fact::Present(metadata)) => {
+            let kind = if metadata.kind == PathType::File { "file" } else { "something else" };
+            let mut have = fields([
+                ("group", &metadata.group),
+                ("mode", &metadata.mode),
+                ("owner", &metadata.owner),
+                ("type", kind),
+            ]);
+            match host.hashes.get(path) {
+                Some(Fact::Present(hash)) => have.insert("content".to_owned(), hash.clone()),
+                Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
+                _ => None,
+            };
+            ActualState::Fields(have)
+        }
+    }
+}
+
+/// Returns the desired fields of a file, except for its content.
+pub(super) fn attribute_fields(group: &str, mode: &str, owner: &str) -> Fields {
+    fields([("group", group), ("mode", &normalize_mode(mode)), ("owner", owner), ("type", "file")])
+}
+
+/// Returns a script that sets a file's owner and mode without changing its content.
+pub(super) fn set_attributes_script(path: &str, mode: &str, owner: &str, group: &str) -> Script {
+    Script::new(format!("hac_own {}", words([path, mode, owner, group])))
+}
+
+impl ResourceKind for File {
+    fn name(&self) -> String {
+        self.path.clone()
+    }
+
+    fn paths(&self) -> Vec<&str> {
+        vec![&self.path]
+    }
+
+    fn add_needs(&self, needs: &mut Needs) {
+        needs.add_file(&self.path);
+    }
+
+    fn desired_state(&self) -> Option<Fields> {
+        if self.absent {
+            return None;
+        }
+        let mut want = attribute_fields(&self.group, &self.mode, &self.owner);
+        if self.create_only {
+            return Some(want);
+        }
+        want.extend(self.text.as_ref().map(|text| ("content".to_owned(), sha256(text.expose()))));
+        Some(want)
+    }
+
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        match actual_file_state(&self.path, host) {
+            ActualState::Fields(mut fields) if self.create_only => {
+                fields.remove("content");
+                ActualState::Fields(fields)
+            }
+            have => have,
+        }
+    }
+
+    fn apply_script(&self, change: &Change) -> Script {
+        let path = quote(&self.path);
+        if matches!(change, Change::Remove) {
+            let reload =
+                if self.path.starts_with(SYSTEMD_UNIT_DIR) { "\nsystemctl daemon-reload" } else { "" };
+            return Script::new(format!("hac_drop {path}{reload}"));
+        }
+        if self.create_only && matches!(change, Change::Update(_)) {
+            return set_attributes_script(&self.path, &self.mode, &self.owner, &self.group);
+        }
+        let text = self.text.as_ref().map_or("", Secret::expose);
+        let arguments = words([&*self.path, &self.mode, &self.owner, &self.group]);
+        let validate = self.validate.as_deref().map(quote).unwrap_or_default();
+        Script::new(format!("printf %s {} | hac_put {arguments} {validate}", quote(text)))
+    }
+
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        let text = match (&self.template, &self.content) {
+            (Some(name), _) => resolver.template(name)?,
+            (None, Some(content)) => content.clone(),
+            (None, None) => String::new(),
+        };
+        self.text = (!self.absent).then(|| Secret::new(text));
+        Ok(())
+    }
+
+    fn templates(&self) -> Vec<&str> {
+        self.template.as_deref().into_iter().collect()
+    }
+
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
+        parent_prerequisites(&self.path)
+            .into_iter()
+            .chain(owner_prerequisites(&self.owner, &self.group))
+            .collect()
+    }
+
+    fn linted_content(&self) -> Option<(Lint, &Secret, Option<&str>)> {
+        Some((self.lint?, self.text.as_ref()?, self.template.as_deref()))
+    }
+}
+
+impl Removable for File {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
+    }
+
+    fn state_to_remove(&self, host: &Facts, _cluster: &View) -> Option<ActualState> {
+        absent_if_other_type(host, &self.path, PathType::File)
+    }
+}
