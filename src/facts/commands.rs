@@ -14,10 +14,8 @@ pub(super) fn with_timeout(text: &str) -> String {
 }
 
 /// Returns a command that prints the times of `paths` and of their direct entries, newest last.
-///
-/// It prints both mtime and ctime, because a restored file keeps its old mtime.
 pub(super) fn change_times_command(paths: &BTreeSet<String>) -> String {
     let paths = words(paths.iter().map(String::as_str));
-    let times = format!("find -H {paths} -maxdepth 1 -printf '%T@ %p\\n%C@ %p\\n' | sort -n");
+    let times = format!("{}hac_change_times {paths} -maxdepth 1", include_str!("change_times.sh"));
     format!("( {} )", with_timeout(&times))
 }

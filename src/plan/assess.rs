@@ -12,7 +12,7 @@ use crate::playbook::Once;
 use crate::playbook::expand::Resource;
 use crate::playbook::render::Renderer;
 use crate::playbook::resource::{
-    ActualState, Change, FieldChange, Fields, Kind, ResolveError, Unit, parse_pending_action,
+    ActualState, Change, FieldChange, Fields, Kind, OnChange, ResolveError, Unit, parse_pending_action,
     parse_pending_reason,
 };
 use crate::secrets::Secrets;
@@ -111,6 +111,9 @@ impl Planner<'_> {
         }
         if matches!(change, Change::Create(_) | Change::Update(_)) {
             lint_content(resource, &assessment.kind, facts, self.renderer, self.secrets)?;
+            if let Kind::File(file) = &mut assessment.kind {
+                file.classify_change(&change, facts, |line| self.renderer.has_line(line));
+            }
         }
         if let ActualState::Fields(fields) = have {
             assessment.retention_reason = orphan_retention_reason(&assessment.kind, facts).map(ArcStr::from);
@@ -153,6 +156,14 @@ impl Assessment {
             let hash = self.have.take().and_then(|mut have| have.remove("content"));
             self.content_hash = hash.and_then(|hash| HEXLOWER.decode(hash.as_bytes()).ok()?.try_into().ok());
             self.kind = unresolved.clone();
+        }
+    }
+
+    /// Returns the units that the change restarts or reloads.
+    pub(crate) fn notified_units<'r>(&self, resources: &'r [Resource]) -> &'r [(String, OnChange)] {
+        match &self.kind {
+            Kind::File(file) if file.changes_only_comments => &[],
+            _ => &resources[self.index].notifies,
         }
     }
 

@@ -166,7 +166,7 @@ impl PlanWalk<'_> {
         let Kind::Unit(unit) = &assessment.kind else { return };
         let name = unit.full_name();
         let notifiers = self.changes_on(&assessment.host).filter_map(|a| {
-            let notified = self.planner.resources[a.index].notifies.iter().find(|(n, _)| n == &name)?;
+            let notified = a.notified_units(self.planner.resources).iter().find(|(n, _)| n == &name)?;
             Some((notified.1, a.id.clone()))
         });
         // A restart takes precedence over a reload, because a restart also loads the new configuration.

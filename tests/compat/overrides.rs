@@ -152,7 +152,7 @@ fn the_program_has_the_fingerprints_of_every_release() {
         files(release).into_iter().map(move |(path, text)| released_line(release, &path, &text))
     };
     let expected: String = UNMARKED_RELEASES.into_iter().flat_map(lines).collect();
-    let path = root().join("src/origin/released.txt");
+    let path = root().join("src/inventory/origin/released.txt");
     if std::env::var("HACLUSTER_CASES").is_ok_and(|value| value == "update") {
         fs::write(&path, &expected).unwrap();
     }

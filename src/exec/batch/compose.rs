@@ -112,8 +112,10 @@ fn build_step(
         _ => None,
     };
     let guard = guard.filter(|_| resource.confirm);
-    let pending_restarts =
-        resource.notifies.iter().filter_map(|(unit, on)| on.action_name().map(|word| (unit.clone(), word)));
+    let pending_restarts = assessment
+        .notified_units(resources)
+        .iter()
+        .filter_map(|(unit, on)| on.action_name().map(|word| (unit.clone(), word)));
     BatchStep {
         ids: vec![assessment.id.to_string()],
         script: guard.map_or(script.clone(), |id| with_revert_timer(id, unit.as_deref(), &script)),

@@ -8,6 +8,7 @@
 
 mod applies;
 mod batches;
+mod comments;
 mod compose;
 mod confirm;
 mod declared_group;

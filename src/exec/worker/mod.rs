@@ -441,7 +441,7 @@ impl Worker<'_> {
     fn probe_needs(&self, indices: &[usize]) -> Needs {
         let mut needs = Needs::default();
         for index in indices {
-            self.planner.resources[*index].kind.manage().add_needs(&mut needs);
+            self.planner.resources[*index].add_needs(&mut needs);
         }
         needs
     }

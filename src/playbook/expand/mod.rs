@@ -96,6 +96,17 @@ impl Resource {
         }
     }
 
+    /// Adds the facts that determine whether the resource changes, and whether that change notifies a unit.
+    pub fn add_needs(&self, needs: &mut Needs) {
+        self.kind.manage().add_needs(needs);
+        if let Kind::File(file) = &self.kind
+            && !self.notifies.is_empty()
+            && file.can_have_comments()
+        {
+            needs.contents.insert(file.path.clone());
+        }
+    }
+
     /// Returns true if this resource creates a member of its group. The group's health gate waits for such
     /// resources.
     pub fn makes_member(&self) -> bool {
@@ -203,7 +214,7 @@ pub fn needs(resources: &[Resource]) -> BTreeMap<String, Needs> {
     let mut all: BTreeMap<String, Needs> = BTreeMap::new();
     for resource in resources {
         for host in &resource.hosts {
-            resource.kind.manage().add_needs(all.entry(host.clone()).or_default());
+            resource.add_needs(all.entry(host.clone()).or_default());
         }
     }
     let distinct: BTreeSet<_> =

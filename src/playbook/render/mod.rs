@@ -118,6 +118,12 @@ impl Renderer {
         self.sources.contains_key(name)
     }
 
+    /// Returns whether any template has `line`, apart from its indentation.
+    pub(crate) fn has_line(&self, line: &str) -> bool {
+        let mut texts = self.sources.values().map(|source| &source.text);
+        texts.any(|text| text.contains(line) && text.lines().any(|own| own.trim() == line))
+    }
+
     /// Returns the source text of the template `name`.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.sources.get(name).map(|source| source.text.as_str())

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::change::{ActualState, Change, Fields, fields};
+use super::comments::{differ_only_in_comments, has_line_comments};
 use super::paths::{owner_prerequisites, parent_prerequisites};
 use super::removable::absent_if_other_type;
 use super::{
@@ -21,6 +22,7 @@ const SYSTEMD_UNIT_DIR: &str = "/etc/systemd/system/";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct File {
     pub path: String,
     /// The name of a template, which may read secrets and `host.facts`.
@@ -56,6 +58,9 @@ pub struct File {
     pub create_only: bool,
     #[serde(skip)]
     pub text: Option<Secret>,
+    /// Whether the planned change affects only comments, so that no unit is notified.
+    #[serde(skip)]
+    pub changes_only_comments: bool,
 }
 
 pub(super) fn root() -> String {
@@ -83,7 +88,30 @@ impl File {
             overwrite: false,
             create_only: false,
             text: None,
+            changes_only_comments: false,
         }
+    }
+
+    pub(crate) fn can_have_comments(&self) -> bool {
+        self.template.is_some() && !self.create_only && has_line_comments(&self.path)
+    }
+
+    /// Sets `changes_only_comments`. `is_literal` returns whether a template has a line verbatim.
+    pub(crate) fn classify_change(
+        &mut self,
+        change: &Change,
+        host: &Facts,
+        is_literal: impl Fn(&str) -> bool,
+    ) {
+        let (Change::Update(fields), Some(Fact::Present(old)), Some(new)) =
+            (change, host.contents.get(&self.path), &self.text)
+        else {
+            return;
+        };
+        // The hash shows that the content is complete, and from the latest probe.
+        self.changes_only_comments = self.can_have_comments()
+            && matches!(&fields[..], [field] if field.name == "content" && field.from == sha256(old))
+            && differ_only_in_comments(old, new.expose(), is_literal);
     }
 }
 
@@ -179,7 +207,8 @@ impl ResourceKind for File {
         let text = self.text.as_ref().map_or("", Secret::expose);
         let arguments = words([&*self.path, &self.mode, &self.owner, &self.group]);
         let validate = self.validate.as_deref().map(quote).unwrap_or_default();
-        Script::new(format!("printf %s {} | hac_put {arguments} {validate}", quote(text)))
+        let put = if self.changes_only_comments { "hac_put_comments" } else { "hac_put" };
+        Script::new(format!("printf %s {} | {put} {arguments} {validate}", quote(text)))
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {

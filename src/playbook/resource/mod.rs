@@ -20,6 +20,7 @@ mod certificate;
 pub(crate) mod change;
 mod cluster_files;
 mod command;
+mod comments;
 mod component_kind;
 mod directory;
 mod download;

@@ -43,6 +43,19 @@ hac_put() (
     hac_tidy && exit "$hac_status"
 )
 
+# hac_put_comments PATH MODE OWNER GROUP [VALIDATE] <content: like hac_put, for a change to only comments.
+# Records the earlier times of the file and its directory, so that a unit still counts as having read them.
+hac_put_comments() {
+    hac_file_time=$(hac_change_times "$1" -maxdepth 0 | tail -n 1)
+    hac_dir_time=$(hac_change_times "$(dirname "$1")" -maxdepth 0 | tail -n 1)
+    hac_put "$@" || return
+    {
+        hac_change_times "$1" -maxdepth 0 | sed "s/^/${hac_file_time%% *} /"
+        hac_change_times "$(dirname "$1")" -maxdepth 0 | sed "s/^/${hac_dir_time%% *} /"
+    } >"$HAC_TMP/times"
+    cat "$HAC_TMP/times" >>"$HAC_STATE/comment-changes" && sync "$HAC_STATE/comment-changes"
+}
+
 # hac_block PATH <lines: writes the lines between two markers and preserves the rest of the file.
 # The block goes at the top, for formats in which the first value wins. Empty input removes the
 # block and its markers.

@@ -145,7 +145,7 @@ part_change() {
 }
 
 # edit_template NUMBER: appends a unique line to a template.
-edit_template() { say "# edited at $EPOCHREALTIME" >>"$OUT/work-4-44/templates/service-$1.j2"; }
+edit_template() { say "edited = $EPOCHREALTIME" >>"$OUT/work-4-44/templates/service-$1.j2"; }
 
 # edit_watched SECONDS: edits the template of a unit that reloads, and sets the unit's min_healthy.
 edit_watched() {
