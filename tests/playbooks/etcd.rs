@@ -63,8 +63,8 @@ fn etcd_settings_contain_no_initial_cluster_options() {
     let text = Cluster::lab().file_text("nas/file:/etc/hacluster/etcd-nas-b.env");
     assert!(!text.contains("INITIAL"));
     insta::assert_snapshot!(text, @r#"
-    # Managed by hacluster. How a member first meets the others is not here: that
-    # counts once, and hacluster hands it over in /run/hacluster.
+    # Managed by hacluster. The bootstrap settings apply only to the first start of a member, so
+    # hacluster passes them separately, in /run/hacluster/etcd-NAME.initial.
     ETCD_NAME=nas-b
     ETCD_DATA_DIR=/var/lib/etcd-patroni/nas-b
     ETCD_LISTEN_CLIENT_URLS=https://192.168.15.50:2489,https://127.0.0.1:2489
@@ -73,7 +73,7 @@ fn etcd_settings_contain_no_initial_cluster_options() {
     ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2491
     ETCD_HEARTBEAT_INTERVAL=100
     ETCD_ELECTION_TIMEOUT=1000
-    # A member that comes back does not depose the leader; off by itself before 3.5.
+    # Pre-vote stops a rejoining member from forcing an election. It is off by default before etcd 3.5.
     ETCD_PRE_VOTE=true
     ETCD_AUTO_COMPACTION_MODE=periodic
     ETCD_AUTO_COMPACTION_RETENTION=1h

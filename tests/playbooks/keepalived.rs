@@ -10,10 +10,10 @@ use super::{Cluster, NOW, example_inventory};
 fn keepalived_finds_the_interface_that_carries_the_address() {
     let cluster = Cluster::lab();
     insta::assert_snapshot!(cluster.file_text("node1/file:/etc/keepalived/keepalived.conf"), @r#"
-    # Managed by hacluster. Nobody holds the address while nobody leads.
+    # Managed by hacluster. No node holds the database VIP while there is no primary.
     global_defs {
         router_id node1
-        # Always 3, so that a change of preset never makes two versions meet.
+        # Every preset uses VRRP version 3, so that nodes never mix versions during a change of preset.
         vrrp_version 3
         enable_script_security
         script_user keepalived_script
@@ -28,7 +28,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         timeout 5
         rise 1
         fall 1
-        # No weight: a host that does not lead is in FAULT and never has the address.
+        # No weight is set, so a node whose check fails enters FAULT and never holds the VIP.
         init_fail
     }
 
@@ -37,7 +37,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         interface host0
         virtual_router_id 200
         priority 100
-        # All others are in FAULT, so there is nobody to wait for.
+        # Claim the VIP quickly: all other nodes are in FAULT, so they send no advertisements.
         advert_int 0.1
         down_timer_adverts 1
         nopreempt
@@ -100,13 +100,13 @@ fn the_kubernetes_api_has_its_own_vip() {
     insta::assert_snapshot!(&text[script..], @r#"
     vrrp_script k3s_ready {
         script "/usr/local/libexec/hacluster/k3s-ready"
-        # It reads K3s's own key.
+        # The script reads the K3s admin client key, which requires root.
         user root
         interval 1
         timeout 3
         rise 1
         fall 2
-        # No weight: a host that cannot answer is in FAULT and never has the address.
+        # No weight is set, so a node whose check fails enters FAULT and never holds the VIP.
         init_fail
     }
 

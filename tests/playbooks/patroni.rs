@@ -16,7 +16,7 @@ fn patroni_settings_of_a_node_match_the_snapshot() {
     // Mask the digest in `keyfile_password`, because it depends on the CA, which differs in every test run.
     let digest = text.lines().find_map(|line| line.strip_prefix("  keyfile_password: ")).unwrap();
     insta::assert_snapshot!(text.replace(digest, "(digest)"), @r#"
-    # Managed by hacluster. Patroni reads it at a reload and never writes it.
+    # Managed by hacluster. Patroni rereads this file on reload and never modifies it.
     scope: "cold"
     namespace: /hac/
     name: "node1"
@@ -36,9 +36,9 @@ fn patroni_settings_of_a_node_match_the_snapshot() {
       certfile: /etc/patroni/tls/patroni.crt
       keyfile: /etc/patroni/tls/patroni.key
       cafile: /etc/patroni/tls/ca.crt
-      # No key has one. At a reload cafile is read anew only where a setting like this differs.
+      # The key has no password. This is a hash of the CA: a reload rereads cafile only if a TLS setting changed.
       keyfile_password: (digest)
-      # Unsafe requests need a certificate and the password; reading needs neither.
+      # Requests that change state need a client certificate and the password. Read-only requests need neither.
       verify_client: optional
       authentication:
         username: patroni
@@ -50,7 +50,7 @@ fn patroni_settings_of_a_node_match_the_snapshot() {
       keyfile: /etc/patroni/tls/patroni.key
 
     bootstrap:
-      # Counts once, at the very first start; later this lives in etcd.
+      # Used only to initialize the cluster. Afterwards, Patroni reads these settings from etcd.
       dcs:
         {
           "ttl": 20,
@@ -144,7 +144,7 @@ fn patroni_settings_of_a_node_match_the_snapshot() {
       mode: "off"
 
     tags:
-      # At equal data the higher number leads.
+      # Among replicas at the same WAL position, the one with the highest priority is promoted.
       failover_priority: 100
       clonefrom: true
     "#);

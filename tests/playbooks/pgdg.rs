@@ -36,8 +36,8 @@ fn the_suite_follows_the_release() {
         })
     };
     insta::assert_snapshot!(text(DEBIAN_12), @"
-    # Managed by hacluster. Plain HTTP, as Debian's own: the key protects what comes, and
-    # HTTPS would need ca-certificates before the first package.
+    # Managed by hacluster. Uses plain HTTP, as Debian does: the signing key authenticates the packages,
+    # and HTTPS would require ca-certificates to be installed first.
     Types: deb
     URIs: http://apt.postgresql.org/pub/repos/apt
     Suites: bookworm-pgdg
@@ -52,8 +52,8 @@ fn the_suite_follows_the_release() {
 #[test]
 fn the_database_packages_are_pinned_to_the_repository() {
     insta::assert_snapshot!(pgdg_cluster().file_text(&format!("node1/file:{}", FILES[1])), @"
-    # Managed by hacluster: these come from the PostgreSQL project's repository, also
-    # where the distribution has a newer build; everything else as apt chooses.
+    # Managed by hacluster: install these packages from the PostgreSQL project's repository, even if
+    # the distribution has a newer version. Other packages keep apt's default priorities.
     Package: postgresql postgresql-* libpq* patroni python3-etcd
     Pin: release o=apt.postgresql.org
     Pin-Priority: 600

@@ -182,7 +182,7 @@ fn an_old_patroni_gets_no_tag_it_does_not_know() {
     noloadbalance: true
     ");
     insta::assert_snapshot!(tags(&never, "nas", UBUNTU_2404), @"
-    # At equal data the higher number leads.
+    # Among replicas at the same WAL position, the one with the highest priority is promoted.
     failover_priority: 0
     clonefrom: true
     noloadbalance: true
