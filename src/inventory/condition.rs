@@ -45,7 +45,7 @@ impl Condition {
 
 /// The inventory's tables as a template value, converted once and shared by all expressions.
 #[derive(Debug)]
-pub(super) struct Tables(Value);
+pub(super) struct Tables(pub(super) Value);
 
 impl Tables {
     pub(super) fn new(tables: &Json) -> Self {

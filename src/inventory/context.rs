@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use minijinja::value::{Serde, Value as TemplateValue};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -35,9 +36,27 @@ pub(super) fn context(tables: &Tables, hosts: &[Host]) -> Value {
     let reservations = reservations(tables);
     context.insert(
         "hosts".to_owned(),
-        hosts.iter().map(|host| host_variables(tables, host, hosts, &reservations)).collect(),
+        hosts.iter().map(|host| host_variables(tables, host, &reservations)).collect(),
     );
     Value::Object(context)
+}
+
+/// Converts the result of [`Inventory::context`](super::Inventory::context) into the variables of templates.
+///
+/// In JSON, `host.apps` holds indices into `computed.docker_apps`. Each application lists its nodes, so a copy
+/// for each node would need quadratic memory. Template values can be shared instead.
+pub fn template_variables(context: &Value) -> TemplateValue {
+    let variables = TemplateValue::from(Serde(context));
+    let apps = variables.get_attr("computed").and_then(|computed| computed.get_attr("docker_apps"));
+    let (Ok(apps), Ok(hosts)) = (apps, variables.get_attr("hosts").and_then(|hosts| hosts.try_iter())) else {
+        return variables;
+    };
+    let with_apps = |host: TemplateValue| {
+        let indices = host.get_attr("apps").and_then(|indices| indices.try_iter()).into_iter().flatten();
+        let apps: Vec<_> = indices.filter_map(|index| apps.get_item(&index).ok()).collect();
+        minijinja::context! { apps => TemplateValue::from(apps), ..host }
+    };
+    minijinja::context! { hosts => hosts.map(with_apps).collect::<TemplateValue>(), ..variables }
 }
 
 fn computed(tables: &Tables, hosts: &[Host]) -> Value {
@@ -127,11 +146,12 @@ fn ingress_nodes<'h>(tables: &Tables, hosts: &'h [Host]) -> Vec<&'h str> {
     hosts.iter().filter(|host| host.has("k3s")).filter(is_on_lan).map(|host| host.name.as_str()).collect()
 }
 
-fn host_variables(tables: &Tables, host: &Host, hosts: &[Host], reservations: &[(&str, u64)]) -> Value {
+fn host_variables(tables: &Tables, host: &Host, reservations: &[(&str, u64)]) -> Value {
     let mut value = to_json(host);
     value["ports"] = to_json(&ports(tables, host));
-    let apps = DockerApp::standalone(tables).into_iter().filter(|app| app.runs_on(host));
-    value["apps"] = apps.map(|app| app.variables(hosts)).collect();
+    let apps = DockerApp::all(tables).into_iter().enumerate();
+    value["apps"] =
+        apps.filter(|(_, app)| !app.is_on_nomad && app.runs_on(host)).map(|(index, _)| index).collect();
     value["reserved_memory"] = json!(reserved_memory(tables, host));
     value["sizing"] = to_json(&NodeSizing::of(tables, host, reservations));
     value

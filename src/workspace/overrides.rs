@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::preview::Preview;
+use super::preview::{Preview, uniform_templates};
 use super::{Workspace, secrets_access};
 use crate::base::builtin;
 use crate::base::problem::{Problem, Problems};
@@ -47,11 +47,15 @@ pub(crate) fn missing_files(workspace: &Workspace) -> Vec<Problem> {
         return Vec::new();
     }
     let preview = Preview::new(workspace);
-    let mut problems = BTreeMap::new();
+    let uniform = uniform_templates(&workspace.renderer);
+    let (mut problems, mut checked) = (BTreeMap::new(), BTreeMap::<&str, &BTreeMap<_, _>>::new());
     for resource in &workspace.resources {
         let Some(dropped) = resource.host().and_then(|host| dropped.get(host)) else { continue };
         // Rendering errors are reported by `validate` and by the planner.
-        let templates = resource.kind.manage().templates().into_iter();
+        let templates = resource.kind.manage().templates().into_iter().filter(|name| {
+            !uniform.contains(name)
+                || checked.insert(name, dropped).is_none_or(|earlier| !earlier.keys().eq(dropped.keys()))
+        });
         let mut texts: Vec<String> =
             templates.filter_map(|name| preview.render(resource, name).ok()).collect();
         if let Kind::File(file) = &resource.kind {
@@ -129,7 +133,7 @@ fn needs(text: &str, path: &str) -> bool {
         guards.any(|(test, flag)| mentions(line, &format!("{test} -{flag} {path}")))
     };
     let lines = || text.lines().filter(|line| !line.trim_start().starts_with('#') && mentions(line, path));
-    lines().next().is_some() && !lines().any(is_tested)
+    text.contains(path) && lines().next().is_some() && !lines().any(is_tested)
 }
 
 /// Returns whether `text` contains `path`, and not only as a part of a longer path.

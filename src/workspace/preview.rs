@@ -58,7 +58,7 @@ impl<'w> Preview<'w> {
         }
         let message = format!("cannot render {template} with placeholder facts: {}", problem.message);
         let hint = format!(
-            "check the template with real facts: `hacluster render {template} --host {}`",
+            "check the template with real facts: `hacluster render {template} --on {}`",
             resource.hosts[0]
         );
         Problem::error(&source, "HAC-W153", span, message).warning().help(hint)
@@ -69,6 +69,7 @@ impl<'w> Preview<'w> {
 pub(crate) fn template_problems(workspace: &Workspace) -> Vec<Problem> {
     let preview = Preview::new(workspace);
     let own: BTreeSet<&str> = workspace.renderer.overrides().map(|(name, _)| name).collect();
+    let uniform = uniform_templates(&workspace.renderer);
     let (mut seen, mut problems) = (HashSet::new(), Vec::<Problem>::new());
     let mut failed = HashSet::new();
     for resource in &workspace.resources {
@@ -76,7 +77,8 @@ pub(crate) fn template_problems(workspace: &Workspace) -> Vec<Problem> {
             // Many built-in templates loop over all hosts, so rendering them for every host would
             // take quadratic time. One host per combination of roles covers their branches.
             let roles = preview.host(resource).map(|host| &host.roles);
-            let is_new = own.contains(template) || seen.insert((template, roles, &resource.item));
+            let is_new = (own.contains(template) && !uniform.contains(template))
+                || seen.insert((template, roles, &resource.item));
             if !is_new
                 || !workspace.renderer.has(template)
                 || failed.contains(template)
@@ -102,6 +104,23 @@ pub(crate) fn template_problems(workspace: &Workspace) -> Vec<Problem> {
     problems
 }
 
+/// Returns the user's templates whose output differs between nodes only in the node's name and address. Such a
+/// template has no tags and prints only plain variables, so it needs to be checked on only one node.
+pub(super) fn uniform_templates(renderer: &Renderer) -> HashSet<&str> {
+    renderer.overrides().filter(|(_, source)| is_uniform(&source.text)).map(|(name, _)| name).collect()
+}
+
+fn is_uniform(template: &str) -> bool {
+    let is_constant = |variable: &str| {
+        variable.chars().all(|c| c.is_ascii_alphanumeric() || "._".contains(c))
+            && !matches!(variable.split('.').next(), Some("host" | "it"))
+    };
+    let mut printed =
+        template.split("{{").skip(1).map(|rest| rest.split("}}").next().unwrap_or_default().trim());
+    !template.contains("{%")
+        && printed.all(|variable| ["host.name", "host.address"].contains(&variable) || is_constant(variable))
+}
+
 fn placeholder_facts(host: &Host) -> Facts {
     let interface =
         |name: &str, address: String| Interface { name: name.to_owned(), addresses: vec![address] };
@@ -124,4 +143,17 @@ fn placeholder_facts(host: &Host) -> Facts {
         ..HostIdentity::default()
     };
     Facts { identity, ..Facts::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_template_that_can_fail_on_one_node_is_not_uniform() {
+        assert!(super::is_uniform("{{ host.name }} {{host.address}}:{{ redis.port }}"));
+        for text in
+            ["{{ host.interface }}", "{{ it.port }}", "{{ shop.ports[host.name] }}", "{% include 'a' %}"]
+        {
+            assert!(!super::is_uniform(text), "{text}");
+        }
+    }
 }

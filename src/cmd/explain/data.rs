@@ -57,7 +57,7 @@ fn declared_rows(workspace: &Workspace) -> Vec<Row> {
             store: store.name.clone(),
             description: store.declared.description.clone(),
             paths: store.paths.clone(),
-            nodes: store.nodes.clone(),
+            nodes: store.nodes.to_vec(),
             standbys: standbys.map(|standby| standby.node.clone()).collect(),
             copies: if store.is_replicated { store.nodes.len() } else { 1 },
             backup: nonempty(&store.declared.backup),

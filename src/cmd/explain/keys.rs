@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use minijinja::value::{Serde, Value};
 use serde_json::json;
 
 use crate::base::span::SourceLocation;
@@ -69,8 +68,11 @@ fn print_manual_steps(ui: &Ui, workspace: &Workspace, table: &str) -> Result<(),
     };
     let Some((text, span)) = &playbook.manual_steps else { return Ok(()) };
     let location = SourceLocation { source: Arc::clone(&playbook.source), span: span.clone() };
-    let text =
-        workspace.renderer.line(text, &location, &Value::from(Serde(workspace.inventory.context())))?;
+    let text = workspace.renderer.line(
+        text,
+        &location,
+        &crate::inventory::template_variables(&workspace.inventory.context()),
+    )?;
     if !text.trim().is_empty() {
         ui.json(&json!({ "type": "by_hand", "table": table, "text": text }))?;
         ui.print(&format!("\n{text}"))?;

@@ -12,8 +12,8 @@ fn repository(inventory: &Inventory) -> Option<String> {
     if !inventory.hosts().iter().any(|host| host.has(COMPONENT)) {
         return None;
     }
-    let settings = &inventory.context()[COMPONENT];
-    let host = settings["host"].as_str().filter(|_| settings["repository"] != "s3");
+    let text = |path| inventory.setting(path)?.as_str();
+    let host = text("backup.host").filter(|_| text("backup.repository") != Some("s3"));
     Some(host.unwrap_or("the S3 bucket").to_owned())
 }
 

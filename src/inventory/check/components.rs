@@ -102,7 +102,7 @@ pub(crate) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
     if all.peek().is_none() {
         return Vec::new();
     }
-    let tables = Tables::new(&inventory.context());
+    let tables = Tables(crate::inventory::template_variables(&inventory.context()));
     let each = |(component, refusal): (&'static Declaration, &'static Validation)| {
         let own = component.tables(inventory.of(component)).into_iter();
         own.filter(|(_, table)| table["enabled"] == true)

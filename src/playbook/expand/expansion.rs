@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use arcstr::ArcStr;
 use minijinja::context;
-use minijinja::value::{Serde, Value};
+use minijinja::value::{Value, ValueKind};
 use serde_json::Value as Json;
 
 use super::Resource;
 use crate::base::problem::{Problem, Problems};
 use crate::base::shared::Shared;
 use crate::base::span::{Source, SourceLocation};
+use crate::inventory::template_variables;
 use crate::playbook::render::Renderer;
 use crate::playbook::resource::paths::path_error;
 use crate::playbook::resource::{Kind, OnChange, Unit};
@@ -23,6 +24,8 @@ const MAX_ITEMS: usize = 10_000;
 pub(super) struct Expansion<'a> {
     /// The inventory's template variables, shared by all resources.
     context: Value,
+    /// The variable `host` of each node, by name.
+    hosts: HashMap<String, Value>,
     pub(super) renderer: &'a Renderer,
     pub(super) resources: Vec<Resource>,
     /// Whether another playbook creates the members of the current playbook's group, as Patroni's playbook
@@ -44,14 +47,17 @@ pub(super) struct StepInstance<'a> {
     host: &'a str,
     /// `host` as a one-element list, shared by the node's resources.
     hosts: &'a Shared<Vec<String>>,
-    item: Option<&'a Json>,
+    item: Option<&'a Value>,
     pub(super) context: Shared<Value>,
 }
 
 impl<'a> Expansion<'a> {
     pub(super) fn new(context: &Json, renderer: &'a Renderer) -> Self {
+        let context = template_variables(context);
+        let hosts = context.get_attr("hosts").and_then(|hosts| hosts.try_iter()).into_iter().flatten();
         Self {
-            context: Value::from(Serde(context)),
+            hosts: hosts.map(|host| (host.get_attr("name").unwrap_or_default().to_string(), host)).collect(),
+            context,
             renderer,
             resources: Vec::new(),
             guest: false,
@@ -62,9 +68,9 @@ impl<'a> Expansion<'a> {
     }
 
     /// Adds the fields of `more` to the template variable `computed`.
-    pub(super) fn extend_computed(&mut self, more: &impl serde::Serialize) {
+    pub(super) fn extend_computed(&mut self, more: Value) {
         let computed = self.context.get_attr("computed").unwrap_or_default();
-        let computed = context! { ..Value::from(Serde(more)), ..computed };
+        let computed = context! { ..more, ..computed };
         self.context = context! { computed => computed, ..self.context.clone() };
     }
 
@@ -73,7 +79,10 @@ impl<'a> Expansion<'a> {
             return Ok(());
         };
         let context = Shared::from(context);
-        let all = self.each_items(playbook.each.as_ref(), &playbook.source, &context)?;
+        let with_contexts = |items: Vec<Value>| -> Vec<(Shared<Value>, Value)> {
+            items.into_iter().map(|item| (with_item(&item, &context).into(), item)).collect()
+        };
+        let all = with_contexts(self.each_items(playbook.each.as_ref(), &playbook.source, &context)?);
         let hosts = &Shared::from(vec![name.to_owned()]);
         for step in playbook.steps() {
             let instance = |item, context| StepInstance { playbook, step, host: name, hosts, item, context };
@@ -82,8 +91,8 @@ impl<'a> Expansion<'a> {
                     .each
                     .as_ref()
                     .map(|each| self.each_items(Some(each), &step.location.source, &context));
-                for item in own.transpose()?.as_ref().unwrap_or(&all) {
-                    self.expand_step(&instance(Some(item), with_item(item, &context).into()))?;
+                for (context, item) in own.transpose()?.map(with_contexts).as_ref().unwrap_or(&all) {
+                    self.expand_step(&instance(Some(item), context.clone()))?;
                 }
             } else {
                 self.expand_step(&instance(None, context.clone()))?;
@@ -97,7 +106,8 @@ impl<'a> Expansion<'a> {
         if !host["roles"].as_array().is_some_and(|roles| roles.iter().any(|r| r == &playbook.on)) {
             return Ok(None);
         }
-        let context = context! { host => Value::from(Serde(host)), ..self.context.clone() };
+        let host = host["name"].as_str().and_then(|name| self.hosts.get(name)).cloned().unwrap_or_default();
+        let context = context! { host => host, ..self.context.clone() };
         Ok(self.is_enabled(playbook.when.as_ref(), &playbook.source, &context)?.then_some(context))
     }
 
@@ -117,18 +127,24 @@ impl<'a> Expansion<'a> {
         each: Option<&(String, std::ops::Range<usize>)>,
         source: &Arc<Source>,
         context: &Value,
-    ) -> Result<Vec<Json>, Problems> {
+    ) -> Result<Vec<Value>, Problems> {
         each.map_or(Ok(Vec::new()), |(text, span)| self.evaluate_list(text, &location(source, span), context))
     }
 
-    fn evaluate_list(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Vec<Json>, Problems> {
+    fn evaluate_list(
+        &self,
+        text: &str,
+        at: &SourceLocation,
+        context: &Value,
+    ) -> Result<Vec<Value>, Problems> {
         let value = self.renderer.expression(text, at, context)?;
         if let Some(count) = value.len().filter(|count| *count > MAX_ITEMS) {
             let message = format!("the list has {count} items, but the limit is {MAX_ITEMS}");
             return Err(Problem::error(&at.source, "HAC-E081", at.span.clone(), message).into());
         }
-        let json = serde_json::to_value(&value).unwrap_or_default();
-        Ok(if let Json::Array(items) = json { items } else { Vec::new() })
+        let is_list = matches!(value.kind(), ValueKind::Seq | ValueKind::Iterable);
+        let items = value.try_iter().into_iter().filter(|_| is_list).flatten();
+        Ok(items.map(|item| if item.is_undefined() { Value::from(()) } else { item }).collect())
     }
 
     fn expand_step(&mut self, instance: &StepInstance<'_>) -> Result<(), Problems> {
@@ -156,7 +172,7 @@ impl<'a> Expansion<'a> {
         // Record the item only if it comes from the playbook's `each` list. A step's own `each` list is
         // unrelated to that list.
         let item = instance.item.filter(|_| instance.step.each.is_none());
-        let item = item.map(|item| item["name"].as_str().map_or_else(|| item.to_string(), str::to_owned));
+        let item = item.map(item_name);
         let owner = if once.is_some() { "cluster" } else { instance.host };
         let suffix = item.as_ref().filter(|i| !kind.label().contains(*i)).map(|i| format!("@{i}"));
         let id = ArcStr::from(format!("{owner}/{}{}", kind.label(), suffix.unwrap_or_default()));
@@ -296,8 +312,14 @@ fn check_paths(step: &Step, kind: &Kind) -> Result<(), Problems> {
     Err(Problem::error(source, "HAC-E034", location, message).help(help).into())
 }
 
-pub(super) fn with_item(item: &Json, context: &Value) -> Value {
-    context! { it => Value::from(Serde(item)), ..context.clone() }
+/// Returns the `name` of an item, or else the item as JSON.
+fn item_name(item: &Value) -> String {
+    let name = item.get_attr("name").unwrap_or_default();
+    name.as_str().map_or_else(|| serde_json::to_value(item).unwrap_or_default().to_string(), str::to_owned)
+}
+
+pub(super) fn with_item(item: &Value, context: &Value) -> Value {
+    context! { it => item.clone(), ..context.clone() }
 }
 
 pub(super) fn location(source: &Arc<Source>, span: &std::ops::Range<usize>) -> SourceLocation {

@@ -234,9 +234,9 @@ pub fn expand(
     let mut work = expansion::Expansion::new(context, renderer);
     let hosts = context["hosts"].as_array().map(Vec::as_slice).unwrap_or_default();
     let stores = stores::collect(&work, playbooks, context)?;
-    work.extend_computed(&stores::variables(&stores));
+    work.extend_computed(stores::variables(&stores));
     let declared = monitoring::Declared::collect(&work, playbooks, hosts)?;
-    work.extend_computed(&declared);
+    work.extend_computed(Value::from(Serde(&declared)));
     let mut problems = Vec::new();
     for playbook in playbooks {
         let creates_members = |other: &&Playbook| {

@@ -1,16 +1,18 @@
 //! Expansion of the `[[data]]` tables into the stores of each node, and into the template variables
 //! `computed.data`, `computed.data_nodes` and `computed.data_guards`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use minijinja::value::Value;
+use minijinja::context;
+use minijinja::value::{Serde, Value};
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 use toml::Spanned;
 
 use super::expansion::{Expansion, location, with_item};
 use crate::base::problem::{Problem, Problems};
+use crate::base::shared::Shared;
 use crate::base::span::SourceLocation;
 use crate::playbook::render::Renderer;
 use crate::playbook::resource::paths::path_error;
@@ -24,7 +26,8 @@ pub struct Store {
     pub playbook: String,
     pub node: String,
     /// All nodes of the store, except for standbys.
-    pub nodes: Vec<String>,
+    #[serde(skip)]
+    pub nodes: Shared<Vec<String>>,
     pub paths: Vec<String>,
     pub units: Vec<String>,
     pub copy: CopyMethod,
@@ -85,11 +88,12 @@ pub(super) fn collect(
     let settings = &context[DATA_BACKUP];
     let is_enabled = settings["enabled"] == true;
     let excluded = settings["exclude"].as_array().filter(|_| is_enabled);
-    let holders: Vec<(String, String)> =
-        stores.iter().filter(|store| !store.is_standby).map(|s| (s.name.clone(), s.node.clone())).collect();
+    let mut holders = BTreeMap::<String, Shared<Vec<String>>>::new();
+    for store in stores.iter().filter(|store| !store.is_standby) {
+        holders.entry(store.name.clone()).or_default().push(store.node.clone());
+    }
     for store in &mut stores {
-        store.nodes =
-            holders.iter().filter(|(name, _)| *name == store.name).map(|(_, n)| n.clone()).collect();
+        store.nodes = holders.get(&store.name).cloned().unwrap_or_default();
         store.is_backed_up = store.copy != CopyMethod::None
             && !store.is_standby
             && excluded.is_some_and(|names| !names.contains(&json!(store.name)));
@@ -98,16 +102,21 @@ pub(super) fn collect(
 }
 
 /// Returns the fields that `stores` add to `computed`.
-pub(super) fn variables(stores: &[Store]) -> Json {
+pub(super) fn variables(stores: &[Store]) -> Value {
     let backed_up = || stores.iter().filter(|store| store.is_backed_up);
     let guards = backed_up().flat_map(|store| {
         store.units.iter().map(|unit| json!({ "store": store.name, "node": store.node, "unit": unit }))
     });
-    json!({
-        "data": stores,
-        "data_nodes": backed_up().map(|store| &store.node).collect::<BTreeSet<_>>(),
-        "data_guards": guards.collect::<Vec<_>>(),
-    })
+    let mut nodes = BTreeMap::new();
+    let data = stores.iter().map(|store| {
+        let nodes = nodes.entry(&store.name).or_insert_with(|| Value::from(Serde(&store.nodes)));
+        context! { nodes => nodes.clone(), ..Value::from(Serde(store)) }
+    });
+    context! {
+        data => data.collect::<Value>(),
+        data_nodes => Value::from(Serde(backed_up().map(|store| &store.node).collect::<BTreeSet<_>>())),
+        data_guards => Value::from(Serde(guards.collect::<Vec<_>>())),
+    }
 }
 
 /// A playbook on one node.
@@ -155,7 +164,7 @@ impl Scope<'_> {
             name: declared.name.clone(),
             playbook: self.playbook.name.to_string(),
             node: self.node.to_owned(),
-            nodes: Vec::new(),
+            nodes: Shared::default(),
             paths: Vec::new(),
             units: lines(&declared.units).map(unit_name).collect(),
             copy: CopyMethod::None,
