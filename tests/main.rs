@@ -31,6 +31,7 @@ mod secrets;
 mod run_record;
 #[path = "lab/seed.rs"]
 mod seed;
+mod setting_constraints;
 mod ssh;
 mod team;
 mod tier;

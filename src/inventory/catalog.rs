@@ -101,7 +101,7 @@ impl Catalog {
 }
 
 /// Adds to a copy of a built-in component the settings that were introduced after the copy was
-/// made, because the built-in templates read them.
+/// made, because the built-in templates read them. A copy that lists no runtimes gets the built-in ones.
 fn with_built_in_settings(mut component: Declaration) -> Declaration {
     let lacks = |name: &str| !component.settings.iter().any(|setting| setting.key.name == name);
     if component.source.is_built_in || distinctive_setting(component.name).is_some_and(lacks) {
@@ -109,8 +109,10 @@ fn with_built_in_settings(mut component: Declaration) -> Declaration {
     }
     let original = Catalog::built_in().components().find(|original| original.name == component.name);
     for setting in original.iter().flat_map(|original| &original.settings) {
-        let is_declared = component.settings.iter().any(|own| own.key.name == setting.key.name);
-        if !is_declared && !setting.key.required && setting.is_plain_value() {
+        if let Some(own) = component.settings.iter_mut().find(|own| own.key.name == setting.key.name) {
+            let runtimes = &mut own.constraints.runtimes;
+            *runtimes = runtimes.take().or_else(|| setting.constraints.runtimes.clone());
+        } else if !setting.key.required && setting.is_plain_value() {
             component.settings.push(setting.clone());
         }
     }

@@ -3,34 +3,11 @@
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
+use crate::inventory::declaration::constraints::Runtime;
 use crate::inventory::product::app::{DockerApp, cron_schedule, uses_cron};
 use crate::inventory::tables::DeclaredTable;
 
 const CODE: &str = "HAC-E265";
-const KUBERNETES_ONLY: &[&str] = &[
-    "replicas",
-    "max_replicas",
-    "liveness",
-    "cpu_target",
-    "spread",
-    "quota",
-    "network_policy",
-    "cluster_env",
-];
-const NOT_ON_NOMAD: &[&str] = &[
-    "max_replicas",
-    "liveness",
-    "cpu_limit",
-    "cpu_target",
-    "spread",
-    "quota",
-    "network_policy",
-    "cluster_env",
-    "volume_backup",
-    "ephemeral_volumes",
-];
-const DOCKER_ONLY: &[&str] =
-    &["hosts", "node_port", "path", "registry_username", "volume_backup", "ephemeral_volumes"];
 
 /// Requires `[k3s]` with `[ingress]`, or `[docker]`.
 pub(crate) fn missing_runtime(inventory: &Inventory) -> Vec<Problem> {
@@ -60,16 +37,25 @@ fn built_in_apps(inventory: &Inventory) -> Vec<DeclaredTable<'_>> {
 
 /// Rejects keys that the inventory's runtime would ignore.
 pub(crate) fn keys_of_other_runtime(inventory: &Inventory) -> Vec<Problem> {
-    let (keys, runtime) = match (inventory.k3s.enabled.on(), inventory.has_built_in("docker")) {
-        (true, _) => (DOCKER_ONLY, "Kubernetes"),
-        (false, true) if inventory.has_built_in("nomad") => (NOT_ON_NOMAD, "Nomad"),
-        (false, true) => (KUBERNETES_ONLY, "Docker nodes"),
+    let runtime = match (inventory.k3s.enabled.on(), inventory.has_built_in("docker")) {
+        (true, _) => Runtime::Kubernetes,
+        (false, true) if inventory.has_built_in("nomad") => Runtime::Nomad,
+        (false, true) => Runtime::Docker,
         (false, false) => return Vec::new(),
     };
     let apps = built_in_apps(inventory);
+    let settings = inventory
+        .catalog
+        .components()
+        .filter(|component| component.name == "app")
+        .flat_map(|app| &app.settings);
+    let keys: Vec<&str> = settings
+        .filter(|setting| !setting.constraints.allows(runtime))
+        .map(|setting| setting.key.name)
+        .collect();
     let paths = apps.iter().flat_map(|app| keys.iter().map(|key| app.path_of(key)));
     let problem = |path: String| {
-        let message = format!("`{path}` is not available for an application on {runtime}");
+        let message = format!("`{path}` is not available for an application on {}", runtime.title());
         let is_login = path.ends_with(".registry_username");
         let help = if is_login { "move the login to a [[k3s.registry]] table" } else { "remove the line" };
         inventory.problem(CODE, &path, message).help(help)

@@ -85,6 +85,7 @@ const RULES: &[Rule] = &[
     components::unknown_tags,
     components::unmatched_role_selectors,
     components::missing_dependencies,
+    components::setting_constraints,
     components::declared_validations,
     |inventory| invalid_reservations(inventory),
     unused_keys::warnings,

@@ -118,13 +118,37 @@ pub(crate) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
     all.flat_map(each).collect()
 }
 
+/// Checks the ranges, dependencies and uniqueness that the settings of enabled components declare.
+pub(crate) fn setting_constraints(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for component in inventory.enabled_components() {
+        let tables = component.tables(inventory.of(component)).into_iter();
+        let (paths, tables): (Vec<_>, Vec<_>) = tables.filter(|(_, table)| table["enabled"] == true).unzip();
+        for (path, table) in paths.iter().zip(&tables) {
+            problems.extend(component.settings.iter().filter_map(|setting| {
+                let (message, help) = setting.violation(table, &tables, &component.settings)?;
+                Some(
+                    value_problem(inventory, "HAC-E098", &format!("{path}.{}", setting.key.name), &message)
+                        .help(help),
+                )
+            }));
+        }
+    }
+    problems
+}
+
 fn violation(inventory: &Inventory, path: &str, refusal: &Validation) -> Problem {
     let code = refusal.warning.unwrap_or("HAC-E098");
+    let problem = value_problem(inventory, code, path, &refusal.message).help(&refusal.help);
+    if refusal.warning.is_some() { problem.warning() } else { problem }
+}
+
+/// Returns a problem whose message starts with the value at `path`, if that is short.
+fn value_problem(inventory: &Inventory, code: &'static str, path: &str, message: &str) -> Problem {
     let value = inventory.source.text.get(inventory.span(path)).unwrap_or_default();
     let is_short = inventory.is_written(path) && value.len() <= MAX_QUOTED_LENGTH && !value.contains('\n');
     let value = if is_short { format!("`{path}` is {value}: ") } else { String::new() };
-    let problem = inventory.problem(code, path, value + &refusal.message).help(&refusal.help);
-    if refusal.warning.is_some() { problem.warning() } else { problem }
+    inventory.problem(code, path, value + message)
 }
 
 fn evaluation_error(component: &Declaration, refusal: &Validation, error: String) -> Problem {

@@ -9,6 +9,7 @@
 //! JSON contains every setting: a key that the inventory omits has its default value, or null.
 
 mod aliases;
+pub(crate) mod constraints;
 mod form;
 mod port;
 mod raw;

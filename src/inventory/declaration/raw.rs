@@ -6,6 +6,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use toml::Spanned;
 
+use super::constraints::Runtime;
+
 pub(super) type Text = Spanned<String>;
 
 /// The `[playbook]` table. The `playbook` module reports errors in it, so they are ignored here.
@@ -52,6 +54,12 @@ pub(super) struct RawSetting {
     pub(super) role: Option<Text>,
     #[serde(default)]
     pub(super) optional: bool,
+    pub(super) min: Option<u64>,
+    pub(super) max: Option<u64>,
+    #[serde(default)]
+    pub(super) unique: bool,
+    pub(super) requires: Option<Text>,
+    pub(super) runtimes: Option<Vec<Runtime>>,
 }
 
 /// The `type` of a setting, such as `"port"`, `["address"]` or `{ each = "address" }`.

@@ -154,11 +154,7 @@ impl DeclarationParser<'_> {
     fn build(&mut self, header: Header, body: Body) -> Declaration {
         let (placement, doc) = self.placement(header.hosts.as_ref());
         let mut settings = self.implicit_settings(header.repeatable, doc, &body);
-        let mut written: Vec<_> = body.settings.into_iter().collect();
-        written.sort_by_key(|(_, setting)| setting.span().start);
-        settings.extend(
-            written.into_iter().filter_map(|(name, setting)| self.setting(&name, setting, header.repeatable)),
-        );
+        settings.extend(self.settings(body.settings, header.repeatable));
         // After an error in the settings, skip the ports and validation rules. Their references to an invalid
         // setting would cause follow-on errors.
         let (ports, validations) =

@@ -3,6 +3,7 @@
 use serde_json::{Value as Json, json};
 use toml::de::DeValue;
 
+use super::constraints::Constraints;
 use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, SECRET_REFERENCE, form};
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
@@ -23,6 +24,7 @@ pub struct Setting {
     pub(super) key_check: Option<KeyCheck>,
     /// The role of the nodes that the setting selects.
     pub(super) role: Option<&'static str>,
+    pub(crate) constraints: Constraints,
 }
 
 // The keys that a component's table has without the playbook declaring them.
@@ -40,7 +42,17 @@ impl Setting {
 
     fn implicit(name: &'static str, doc: &'static str, form: Form, default: Json) -> Self {
         let key = Key { name, expects: form.expects, doc, required: false, accepts: form.accepts };
-        Self { key, kind: "", form, choices: &[], default, from: None, key_check: None, role: None }
+        Self {
+            key,
+            kind: "",
+            form,
+            choices: &[],
+            default,
+            from: None,
+            key_check: None,
+            role: None,
+            constraints: Constraints::default(),
+        }
     }
 
     pub(super) fn read(&self, value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Json> {
@@ -61,6 +73,34 @@ impl Setting {
             }
             None => Some(read),
         }
+    }
+
+    /// Returns the message and hint if `table` violates a constraint of this setting. `tables` are all enabled
+    /// instances of the table, and `settings` are its settings.
+    pub(in crate::inventory) fn violation(
+        &self,
+        table: &Json,
+        tables: &[&Json],
+        settings: &[Self],
+    ) -> Option<(String, String)> {
+        let is_set =
+            |value: &Json| ![json!(null), json!(false), json!(""), json!([]), json!({})].contains(value);
+        let name = self.key.name;
+        let value = table.get(name).filter(|value| is_set(value))?;
+        if let Some(message) = self.constraints.range_error(value, self.kind) {
+            let example = self.default.as_u64().or(self.constraints.min).or(self.constraints.max)?;
+            let alternative = if self.key.required { "" } else { ", or remove the line" };
+            return Some((message, format!("set {name} = {example}{alternative}")));
+        }
+        if self.constraints.is_unique && tables.iter().filter(|other| other[name] == *value).count() > 1 {
+            return Some((format!("two tables have this {name}"), format!("change `{name}` in one of them")));
+        }
+        let missing = self.constraints.requires.filter(|other| !is_set(&table[other]))?;
+        let expected = settings.iter().find(|other| other.key.name == missing)?.key.expects;
+        Some((
+            format!("`{name}` needs `{missing}`"),
+            format!("remove `{name}`, or set `{missing}` to {expected}"),
+        ))
     }
 
     /// Returns the value to use if the inventory omits the key. `known` holds the built-in tables.

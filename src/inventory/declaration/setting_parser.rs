@@ -1,8 +1,11 @@
 //! Parsing of one entry of a playbook's `[settings]` table.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value as Json, json};
 use toml::Spanned;
 
+use super::constraints::Constraints;
 use super::form::{Form, GIVEN_SECRET, KEY_TYPES, KeyCheck, SECRET, TYPES, Type, form};
 use super::raw::{RawSetting, TypeName};
 use super::read::{DeclarationParser, is_valid_name, leak};
@@ -15,12 +18,7 @@ use crate::inventory::value::text::Word;
 type SettingType = (&'static str, Form, Json);
 
 impl DeclarationParser<'_> {
-    pub(super) fn setting(
-        &mut self,
-        name: &str,
-        raw: Spanned<RawSetting>,
-        repeatable: bool,
-    ) -> Option<Setting> {
+    fn setting(&mut self, name: &str, raw: Spanned<RawSetting>, repeatable: bool) -> Option<Setting> {
         let span = raw.span();
         let raw = raw.into_inner();
         if !is_valid_name(name) || name == ENABLED || (name == HOSTS && !repeatable) {
@@ -37,20 +35,91 @@ impl DeclarationParser<'_> {
         };
         let from = raw.from.as_ref().map(|from| self.source_key(from));
         let default = match &raw.default {
-            Some(written) => self.parse_default(written, &form, choices, name),
-            None => Some(implicit_default),
+            Some(written) => self.parse_default(written, &form, choices, name)?,
+            None => implicit_default,
         };
-        let default = default?;
         let required = default.is_null() && from.is_none() && !raw.optional;
+        let constraints = self.constraints(&raw, &form, &default, span, repeatable);
         let key = Key {
             name: leak(name),
             expects: form.expects,
-            doc: leak(&raw.doc),
+            doc: leak(&constraints.document(&raw.doc)),
             required,
             accepts: form.accepts,
         };
         let (key_check, role) = (self.key_check(&raw), self.role(&raw, repeatable));
-        Some(Setting { key, kind, form, choices, default, from: from.flatten(), key_check, role })
+        Some(Setting {
+            key,
+            kind,
+            form,
+            choices,
+            default,
+            from: from.flatten(),
+            key_check,
+            role,
+            constraints,
+        })
+    }
+
+    fn constraints(
+        &mut self,
+        raw: &RawSetting,
+        form: &Form,
+        default: &Json,
+        span: std::ops::Range<usize>,
+        repeatable: bool,
+    ) -> Constraints {
+        let constraints = Constraints {
+            min: raw.min,
+            max: raw.max,
+            is_unique: raw.unique,
+            requires: raw.requires.as_ref().map(|other| leak(other.get_ref())),
+            runtimes: raw.runtimes.clone(),
+        };
+        let is_value = |bound: &u64| form.parse(&bound.to_string()).is_some_and(|value| value == *bound);
+        if !raw.min.iter().chain(&raw.max).all(is_value) {
+            self.report(
+                span,
+                "`min` and `max` must be numbers that the type accepts",
+                "correct or remove them",
+            );
+        } else if raw.min.zip(raw.max).is_some_and(|(min, max)| min > max) {
+            self.report(span, "`min` is greater than `max`", "exchange them");
+        } else if let Some(rule) = constraints.range_error(default, "") {
+            self.report(
+                span,
+                format!("the default is out of range: {rule}"),
+                "change `default` or the range",
+            );
+        } else if raw.unique && !repeatable {
+            self.report(span, "`unique` applies only to a repeatable table", "remove `unique`");
+        } else if raw.runtimes.is_some() && self.name != "app" {
+            self.report(span, "`runtimes` applies only to the playbook `app`", "remove `runtimes`");
+        }
+        constraints
+    }
+
+    /// Checks the references between settings, and returns the settings in file order. If any setting lists its
+    /// runtimes, a setting without a list has none.
+    pub(super) fn settings(
+        &mut self,
+        written: BTreeMap<String, Spanned<RawSetting>>,
+        repeatable: bool,
+    ) -> Vec<Setting> {
+        for required in written.values().filter_map(|raw| raw.get_ref().requires.as_ref()) {
+            if !written.contains_key(required.get_ref()) {
+                self.report_unknown(required, "setting", written.keys().map(String::as_str));
+            }
+        }
+        let has_runtimes = written.values().any(|raw| raw.get_ref().runtimes.is_some());
+        let mut written: Vec<_> = written.into_iter().collect();
+        written.sort_by_key(|(_, setting)| setting.span().start);
+        let mut settings: Vec<_> =
+            written.into_iter().filter_map(|(name, raw)| self.setting(&name, raw, repeatable)).collect();
+        for setting in settings.iter_mut().filter(|_| has_runtimes) {
+            setting.constraints.runtimes.get_or_insert_default();
+        }
+        settings
     }
 
     fn role(&mut self, raw: &RawSetting, repeatable: bool) -> Option<&'static str> {
