@@ -36,7 +36,7 @@ pub(crate) struct UpgradeArgs {
     #[arg(long)]
     pub(crate) check: bool,
     /// Confirm with the cluster's name instead of a prompt.
-    #[arg(long, value_name = "NAME", conflicts_with = "check")]
+    #[arg(long, value_name = "CLUSTER", conflicts_with = "check")]
     pub(crate) confirm: Option<String>,
 }
 
@@ -210,8 +210,7 @@ impl Upgrade<'_> {
 
     async fn run_on(&self, host: String, script: String) -> Result<(), Failure> {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
-        let output = self.members.hosts.run(&host, &script, SCRIPT_TIMEOUT).await.map_err(failed)?;
-        if output.success() { Ok(()) } else { Err(failed(output.redacted_error_text())) }
+        self.members.hosts.run_checked(&host, &script, SCRIPT_TIMEOUT).await.map(drop).map_err(failed)
     }
 }
 
@@ -230,10 +229,7 @@ async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
             "queries are slow until you run `vacuumdb --all --analyze-in-stages` on the primary, as postgres",
         )
     };
-    let output = hosts.run(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(failed)?;
-    if !output.success() {
-        return Err(failed(output.redacted_error_text()));
-    }
+    hosts.run_checked(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(failed)?;
     ui.print_success("ANALYZE is running in the background; see `journalctl -u hacluster-analyze`.\n")?;
     Ok(())
 }

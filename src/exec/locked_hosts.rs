@@ -88,6 +88,11 @@ impl LockedHosts {
         announce_handover(&self.connections, group, leader).await
     }
 
+    /// Runs `script` on `host` and returns its standard output. Any exit status but zero is an error.
+    pub async fn run_checked(&self, host: &str, script: &str, limit: Duration) -> Result<String, String> {
+        self.run(host, script, limit).await?.into_result()
+    }
+
     /// Runs `script` on `host` and returns its output. An error means that the outcome is unknown.
     pub async fn run(&self, host: &str, script: &str, limit: Duration) -> Result<Output, String> {
         let link = self.connections.get(host).ok_or_else(|| format!("{host} is unreachable"))?;

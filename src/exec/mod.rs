@@ -31,6 +31,7 @@ mod prepare;
 mod schedule;
 mod step_action;
 mod run_loop;
+mod deadline;
 mod error;
 mod event;
 mod freshness;
@@ -53,6 +54,7 @@ mod worker;
 mod tests;
 
 pub(crate) use batch::compose::held_units;
+pub(crate) use deadline::Deadline;
 pub use error::{ApplyError, LockConflict};
 pub use event::{Event, EventSink, Outcome};
 pub use gather::{HostResults, classify_unreachable, connect, probe_all};

@@ -40,6 +40,15 @@ impl Output {
         String::from_utf8_lossy(&self.stderr)
     }
 
+    /// Returns standard output if the script succeeded, and otherwise the redacted error.
+    pub fn into_result(self) -> Result<String, String> {
+        if self.success() {
+            return Ok(self.stdout_text().into_owned());
+        }
+        let error = self.redacted_error_text();
+        Err(if error.is_empty() { format!("exit status {}", self.status) } else { error })
+    }
+
     /// Returns the end of standard error for display, with anything that looks like a secret
     /// redacted.
     pub fn redacted_error_text(&self) -> String {

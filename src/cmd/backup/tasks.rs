@@ -69,11 +69,9 @@ pub(crate) async fn run_backup(
     let mut stanzas = Vec::new();
     for host in reached.keys() {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
-        let output = hosts.run(host, &start_backup_script(kind), START_TIMEOUT).await.map_err(failed)?;
-        if !output.success() {
-            return Err(failed(output.redacted_error_text()));
-        }
-        stanzas.extend(output.stdout_text().lines().map(str::to_owned));
+        let output =
+            hosts.run_checked(host, &start_backup_script(kind), START_TIMEOUT).await.map_err(failed)?;
+        stanzas.extend(output.lines().map(str::to_owned));
     }
     drop(hosts);
     let mut errors = Vec::new();

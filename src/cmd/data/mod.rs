@@ -107,11 +107,7 @@ impl<'a> Nodes<'a> {
         reporter.finish();
         let failed = |why: String| Failure::new(Reason::Host, format!("{}: {why}", store.node));
         let output = output.map_err(|error| failed(error.to_string()))?;
-        if output.success() {
-            Ok(output.stdout_text().into_owned())
-        } else {
-            Err(failed(output.redacted_error_text()))
-        }
+        output.into_result().map_err(failed)
     }
 
     /// Runs a command of the store's script.

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use serde::Deserialize;
-use tokio::time::sleep;
 
 use super::scenario::DrillScenario;
 use crate::cmd::drill::args::Fault;
 use crate::component::alertmanager::operations::MonitoringNodes;
+use crate::exec::Deadline;
 use crate::exec::Listener;
 use crate::facts::Needs;
 use crate::report::drill::DrillAlert;
@@ -47,6 +47,8 @@ pub(super) async fn wait_for_alert(
     let needs = workspace.hosts.iter().map(|host| (host.name.clone(), Needs::default())).collect();
     let (reached, _) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     let nodes = MonitoringNodes::new(&workspace.hosts, &reached.ok);
+    let remaining = (injected_at + DEADLINE_SECONDS - listener.elapsed_seconds()).max(0.0);
+    let deadline = Deadline::after(Duration::from_secs_f64(remaining)).with_interval(Duration::from_secs(5));
     loop {
         let elapsed = listener.elapsed_seconds() - injected_at;
         let responses = nodes.request_all::<Option<Notification>>(&["sent", &format!("{elapsed:.0}")]).await;
@@ -55,8 +57,8 @@ pub(super) async fn wait_for_alert(
             Some(Notification { alert, seconds }) => {
                 return Ok(Some(DrillAlert::Sent { name: alert, seconds }));
             }
-            None if elapsed > DEADLINE_SECONDS => return Ok(Some(DrillAlert::Missing { seconds: elapsed })),
-            None => sleep(Duration::from_secs(5)).await,
+            None if deadline.pause().await => {}
+            None => return Ok(Some(DrillAlert::Missing { seconds: elapsed })),
         }
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct DrillArgs {
     #[arg(value_name = "FAULT")]
     pub(crate) fault: FaultSelection,
     /// Confirm with the cluster's name instead of a prompt.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
     /// Also write the report to this HTML file, readable only by you.
     #[arg(long, value_name = "FILE")]

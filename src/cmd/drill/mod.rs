@@ -18,6 +18,7 @@ use crate::cmd::runtime::block_on;
 use crate::component::dr::operations::guards;
 use crate::component::patroni::operations::drill;
 use crate::component::postgres::operations::dsn;
+use crate::exec::Deadline;
 use crate::exec::Listener;
 use crate::inventory::Host;
 use crate::playbook::group::GroupId;
@@ -160,9 +161,8 @@ pub(super) fn not_writable_error(listener: &Listener) -> Failure {
 
 /// Waits up to `within` seconds for the cluster to be stably healthy, and returns whether it is.
 pub(super) async fn wait_until_stable(listener: &Listener, within: f64) -> bool {
-    let deadline = listener.elapsed_seconds() + within;
-    while listener.elapsed_seconds() < deadline {
-        sleep(Duration::from_secs(1)).await;
+    let deadline = Deadline::after(Duration::from_secs_f64(within));
+    while deadline.pause().await {
         let now = listener.elapsed_seconds();
         if DrillTimeline::from_lines(&listener.lines(), now).is_healthy(now, STABLE_SECONDS) {
             return true;

@@ -21,7 +21,7 @@ pub(crate) struct FailoverArgs {
     /// Proceed even if another reachable node has newer or diverged data.
     #[arg(long)]
     pub(crate) accept_data_loss: bool,
-    /// Skip the prompt by giving the cluster's name.
+    /// Confirm with the cluster's name instead of a prompt.
     #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
 }

@@ -137,11 +137,6 @@ impl<'a> FailoverNodes<'a> {
 
     async fn run(&self, host: &str, script: &str) -> Result<String, Failure> {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {}", why.trim()));
-        let output = self.hosts.run(host, script, SCRIPT_TIMEOUT).await.map_err(failed)?;
-        if output.success() {
-            Ok(output.stdout_text().into_owned())
-        } else {
-            Err(failed(output.redacted_error_text()))
-        }
+        self.hosts.run_checked(host, script, SCRIPT_TIMEOUT).await.map_err(failed)
     }
 }

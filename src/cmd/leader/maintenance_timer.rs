@@ -27,9 +27,8 @@ pub(crate) async fn reset_resume_timers(
         _ => String::new(),
     };
     let script = format!("systemctl stop {TIMER_UNIT}.timer 2>/dev/null || :{start_timer}");
-    let run_on_host = async |host: &str| match hosts.run(host, &script, COMMAND_TIMEOUT).await? {
-        output if output.success() => Ok(()),
-        output => Err(format!("{host}: {}", output.redacted_error_text())),
+    let run_on_host = async |host: &str| {
+        hosts.run_checked(host, &script, COMMAND_TIMEOUT).await.map_err(|why| format!("{host}: {why}"))
     };
     try_join_all(members.map(run_on_host)).await.map(drop)
 }

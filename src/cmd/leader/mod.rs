@@ -112,7 +112,7 @@ async fn check_data_directory(hosts: &LockedHosts, member: &str) -> Result<(), F
         |reason, why: &str| Failure::new(reason, format!("cannot reinitialize {member}: {}", why.trim()));
     let output = hosts.run(member, &mount_guard::command(), Duration::from_mins(1)).await;
     let output = output.map_err(|why| failure(Reason::Host, &why))?;
-    if output.success() { Ok(()) } else { Err(failure(Reason::Unsafe, &output.redacted_error_text())) }
+    output.into_result().map(drop).map_err(|why| failure(Reason::Unsafe, &why))
 }
 
 fn unsafe_state_error(why: &str) -> Failure {

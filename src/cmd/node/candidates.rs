@@ -1,9 +1,10 @@
 //! Waits until a replica that has just started can be assessed as a candidate for a switchover.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::component::patroni::group::has_unpublished_lag;
+use crate::exec::Deadline;
 use crate::exec::{HostResults, now, probe_all};
 use crate::facts::Needs;
 use crate::plan::ObservedState;
@@ -24,9 +25,8 @@ pub(crate) async fn wait_for_lag(
     if has_unpublished_lag(candidate, &observed.view) {
         ui.note(&format!("Waiting up to {} s for a replica to report its lag.", TIMEOUT.as_secs()));
     }
-    let started = Instant::now();
-    while has_unpublished_lag(candidate, &observed.view) && started.elapsed() < TIMEOUT {
-        tokio::time::sleep(Duration::from_secs(1)).await;
+    let deadline = Deadline::after(TIMEOUT);
+    while has_unpublished_lag(candidate, &observed.view) && deadline.pause().await {
         let probed = probe_all(&probers.ok, needs, &()).await;
         observed.refresh(probed.ok, &probed.failed, now());
     }

@@ -191,8 +191,11 @@ impl<'a> Outage<'a> {
     /// Runs a short script in the SSH session. `action` completes the error message "cannot ...".
     pub(super) async fn run_command(&self, host: &str, action: &str, script: &Script) -> Result<(), Failure> {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: cannot {action}: {why}"));
-        let output = self.hosts.run(host, &script.standalone(None), COMMAND_TIMEOUT).await.map_err(failed)?;
-        if output.success() { Ok(()) } else { Err(failed(output.redacted_error_text())) }
+        self.hosts
+            .run_checked(host, &script.standalone(None), COMMAND_TIMEOUT)
+            .await
+            .map(drop)
+            .map_err(failed)
     }
 
     /// Runs a long script that must survive the loss of the SSH session, and shows its progress.

@@ -177,11 +177,7 @@ async fn inspect_node(
         inspect_script(workspace, observed, host).standalone(workspace.inventory.network.proxy.as_deref());
     let output =
         connection.run(&script, INSPECT_TIMEOUT, None).await.map_err(|error| failed(error.to_string()))?;
-    if output.success() {
-        Ok(NodeState::parse(&output.stdout_text()))
-    } else {
-        Err(failed(output.redacted_error_text()))
-    }
+    Ok(NodeState::parse(&output.into_result().map_err(failed)?))
 }
 
 /// Fails before the first change if the run could not finish, or would cause downtime that is not allowed.

@@ -43,11 +43,6 @@ impl UnlockedHosts {
         let host_link = matching.map(|(name, link)| (name.clone(), Arc::clone(link))).collect();
         let hosts = LockedHosts::lock(&host_link, self.command).await?;
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
-        let output = hosts.run(host, script, timeout).await.map_err(failed)?;
-        if output.success() {
-            Ok(output.stdout_text().into_owned())
-        } else {
-            Err(failed(output.redacted_error_text()))
-        }
+        hosts.run_checked(host, script, timeout).await.map_err(failed)
     }
 }

@@ -1,12 +1,13 @@
 //! Connects to the nodes of one region, observes its state and changes its role.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
 use crate::base::shell::quote;
 use crate::component::dr::facts::{RegionState, probe_script};
+use crate::exec::Deadline;
 use crate::exec::{HostResults, LockedHosts, now, probe_all};
 use crate::facts::Needs;
 use crate::facts::services::patroni::PatroniEndpoint;
@@ -87,13 +88,15 @@ impl<'a> Region<'a> {
         seconds: u64,
         is_done: impl Fn(&RegionState) -> bool,
     ) -> Result<(), Failure> {
-        let started = Instant::now();
-        while started.elapsed().as_secs() < seconds {
+        let deadline = Deadline::after(Duration::from_secs(seconds));
+        loop {
             self.refresh().await;
             if is_done(&self.state) {
                 return Ok(());
             }
-            tokio::time::sleep(Duration::from_secs(1)).await;
+            if !deadline.pause().await {
+                break;
+            }
         }
         let message = format!("region {} did not {goal} within {seconds} s", self.name());
         Err(Failure::new(Reason::Host, message)
@@ -175,12 +178,7 @@ impl<'a> Region<'a> {
     async fn run(&self, host: &str, script: &str) -> Result<String, Failure> {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {}", why.trim()));
         let locked = self.locked.as_ref().ok_or_else(|| failed("the region is unreachable".to_owned()))?;
-        let output = locked.run(host, script, SCRIPT_TIMEOUT).await.map_err(failed)?;
-        if output.success() {
-            Ok(output.stdout_text().trim().to_owned())
-        } else {
-            Err(failed(output.redacted_error_text()))
-        }
+        Ok(locked.run_checked(host, script, SCRIPT_TIMEOUT).await.map_err(failed)?.trim().to_owned())
     }
 }
 

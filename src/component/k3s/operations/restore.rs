@@ -86,8 +86,7 @@ impl<'a> SnapshotRestore<'a> {
         let failed = |why: String| {
             Failure::new(Reason::Host, format!("cannot restore {}: {host}: {why}", self.snapshot.name))
         };
-        let output = self.hosts.run(host, &script, STEP_TIMEOUT).await.map_err(failed)?;
-        if output.success() { Ok(()) } else { Err(failed(output.redacted_error_text())) }
+        self.hosts.run_checked(host, &script, STEP_TIMEOUT).await.map(drop).map_err(failed)
     }
 }
 

@@ -56,8 +56,7 @@ impl PostgresMembers<'_> {
             let hint = "run `hacluster apply` to start PostgreSQL on the nodes where it is stopped";
             Failure::new(Reason::Host, format!("{host}: {why}")).hint(hint)
         };
-        let output = self.hosts.run(host, script, timeout).await.map_err(failed)?;
-        if output.success() { Ok(()) } else { Err(failed(output.redacted_error_text())) }
+        self.hosts.run_checked(host, script, timeout).await.map(drop).map_err(failed)
     }
 
     pub(crate) fn report_done(&self, message: &str, since: Instant) -> Result<(), Failure> {

@@ -1,11 +1,12 @@
 //! The hosts that run the instance being restored, each with its recovery agent.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::exec::Deadline;
 use crate::report::error::{Failure, Reason};
 use crate::workspace::connection::host_agent::HostAgent;
 
@@ -60,7 +61,7 @@ impl Members {
         on: usize,
         ttl: Duration,
     ) -> Result<Option<String>, Failure> {
-        let deadline = Instant::now() + ttl + Duration::from_secs(5);
+        let deadline = Deadline::after(ttl + Duration::from_secs(5));
         loop {
             let cluster: Option<PatroniCluster> = self.agents[on].call("cluster", json!({})).await?;
             let Some(PatroniCluster { leader, is_paused, members }) = cluster else { return Ok(None) };
@@ -70,13 +71,12 @@ impl Members {
             }
             let is_absent = |name: &&String| !self.agents.iter().any(|agent| agent.host == **name);
             let Some(running) = members.iter().chain(&leader).find(is_absent) else { return Ok(leader) };
-            if Instant::now() > deadline {
+            if !deadline.pause().await {
                 let message =
                     format!("cannot stop Patroni on {running}: it is running, but unreachable over SSH");
                 return Err(Failure::new(Reason::Unsafe, message)
                     .hint("repair the connection, or shut the node down"));
             }
-            tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
 
