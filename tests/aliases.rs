@@ -49,7 +49,7 @@ fn shop(playbook: &str, table: &str) -> TestProject {
 #[test]
 fn old_names_work_until_fmt_replaces_them() {
     let project = shop(PLAYBOOK, "procs = 8 # busy\nlevel = \"norm\"\n");
-    let rendered = || project.run(&["render", "--host", "node1", "shop.j2"]).out;
+    let rendered = || project.run(&["render", "--on", "node1", "shop.j2"]).out;
     let read = |name: &str| fs::read_to_string(project.path().join(name)).unwrap();
     assert_eq!(rendered(), "shop.procs=8 normal 3\n");
     let ended = project.run(&["validate"]);
@@ -152,4 +152,17 @@ fn each_built_in_warning_has_its_own_code() {
     }
     codes.sort();
     assert!(codes.len() > 20 && codes.windows(2).all(|pair| pair[0] != pair[1]), "{codes:?}");
+}
+
+#[test]
+fn renamed_flags_keep_working() {
+    let project = shop(PLAYBOOK, "");
+    for flag in ["--host=node1", "-host=node1"] {
+        assert_eq!(project.run(&["render", flag, "shop.j2"]).out, "shop.procs=4 normal 3\n");
+    }
+    for line in ["alerts silence --node node1", "redis promote node1 --allow-data-loss"] {
+        let words: Vec<&str> = line.split(' ').chain(["-f", "missing.toml"]).collect();
+        let error = project.run(&words).err;
+        assert!(error.contains("is deprecated") && error.contains("missing.toml"), "{error}");
+    }
 }

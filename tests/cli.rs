@@ -191,7 +191,10 @@ fn help_and_completions_need_no_inventory() {
     }
     for shell in ["bash", "zsh", "fish"] {
         let script = project.run(&["completions", shell]);
-        assert!(script.code == 0 && script.out.contains("drift-check"), "{shell}");
+        assert!(script.code == 0 && script.out.contains("_HACLUSTER_COMPLETE"), "{shell}");
+        let mut request = project.command(&["--", "hacluster", "dri"]);
+        request.env("_HACLUSTER_COMPLETE", shell).env("_CLAP_COMPLETE_INDEX", "1");
+        assert!(decode_output(request.output().unwrap()).out.contains("drift-check"), "{shell}");
     }
 }
 
@@ -209,21 +212,21 @@ fn a_closed_stdout_pipe_is_not_an_error() {
 #[test]
 fn render_redacts_secrets() {
     let project = TestProject::new(VALID_INVENTORY);
-    let rendered = project.run(&["render", "etcd/member.env.j2", "--host", "node2"]);
+    let rendered = project.run(&["render", "etcd/member.env.j2", "--on", "node2"]);
     assert_eq!(rendered.code, 0, "{}", rendered.err);
     assert!(rendered.out.contains("ETCD_NAME=node2"), "{}", rendered.out);
     assert!(!project.path().join("secrets.toml").exists());
     let redis = TestProject::new(&format!("{VALID_INVENTORY}\n[redis]\n")).run(&[
         "render",
         "redis/redis.conf.j2",
-        "--host",
+        "--on",
         "node1",
     ]);
     assert!(redis.out.contains("requirepass (redis)"), "{}", redis.err);
     let own = project.path().join("templates/own");
     fs::create_dir_all(&own).unwrap();
     fs::write(own.join("a.j2"), "{{ host.name }} {{ secret('patroni.rest') }}\n").unwrap();
-    let rendered = project.run(&["render", "own/a.j2", "--host", "node2"]);
+    let rendered = project.run(&["render", "own/a.j2", "--on", "node2"]);
     assert_eq!((rendered.code, rendered.out.as_str()), (0, "node2 (patroni.rest)\n"), "{}", rendered.err);
-    assert_eq!(project.run(&["render", "own/b.j2", "--host", "node2"]).code, 1);
+    assert_eq!(project.run(&["render", "own/b.j2", "--on", "node2"]).code, 1);
 }

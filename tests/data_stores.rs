@@ -128,7 +128,7 @@ fn the_units_of_a_declared_store_are_guarded_and_protected_from_package_scripts(
     let project = with_playbook(
         "[[data]]\nname = \"own\"\npaths = [\"/srv/own\"]\nunits = [\"own\", \"pool@.service\"]",
     );
-    let policy = project.run(&["render", "base/policy-rc.d.j2", "--host", "node1"]).out;
+    let policy = project.run(&["render", "base/policy-rc.d.j2", "--on", "node1"]).out;
     assert!(policy.contains(" | own | pool@*) ;;"), "{policy}");
     let graph = project.run(&["graph", "--steps"]).out;
     assert!(graph.contains("guard"), "{graph}");

@@ -15,7 +15,7 @@ const OFFLINE: [(&str, &[&str]); 8] = [
     ("fmt", &[]),
     ("validate", &[]),
     ("graph", &[]),
-    ("render", &["etcd/member.env.j2", "--host", "node2"]),
+    ("render", &["etcd/member.env.j2", "--on", "node2"]),
     ("explain", &["faults"]),
     ("explain", &["HAC-E035"]),
     ("completions", &["bash"]),

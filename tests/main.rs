@@ -9,6 +9,7 @@ mod cases;
 mod cli;
 mod cli_reference;
 mod compat;
+mod completions;
 mod data_stores;
 mod environments;
 mod explain;

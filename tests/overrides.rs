@@ -182,7 +182,7 @@ fn a_byte_order_mark_and_crlf_change_nothing() {
 #[test]
 fn a_rules_template_without_the_shared_recording_rules_gets_them_in_a_second_file() {
     let project = super::cli::TestProject::new(&format!("{}[monitoring]\n", super::cli::VALID_INVENTORY));
-    let render = || project.run(&["render", "monitoring/missing-records.yml.j2", "--host", "node1"]).out;
+    let render = || project.run(&["render", "monitoring/missing-records.yml.j2", "--on", "node1"]).out;
     assert!(render().ends_with("groups: []\n"), "{}", render());
     let directory = project.path().join("templates/monitoring");
     std::fs::create_dir_all(&directory).unwrap();

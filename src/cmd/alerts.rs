@@ -58,7 +58,7 @@ pub(crate) struct SilenceArgs {
     #[arg(value_name = "ALERT")]
     pub(crate) alert: Option<String>,
     /// Silence only the alerts of this node.
-    #[arg(long, value_name = "NODE")]
+    #[arg(long = "on", value_name = "NODE")]
     pub(crate) node: Option<String>,
     /// How long the silence lasts, such as 30m or 2d.
     #[arg(long = "for", value_name = "DURATION", default_value = "2h")]

@@ -27,7 +27,7 @@ pub(crate) struct DestroyArgs {
     #[arg(long)]
     pub(crate) data: bool,
     /// Confirm with the cluster's name instead of a prompt.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
 }
 

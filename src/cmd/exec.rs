@@ -33,7 +33,7 @@ pub(crate) struct ExecArgs {
     /// Run the command in this application's container.
     ///
     /// Without --on, the command runs once, on the first reachable node of the application.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "APP")]
     pub(crate) app: Option<String>,
     /// Time out after this long on each node, such as 30s or 5m.
     ///

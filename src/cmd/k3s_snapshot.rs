@@ -49,7 +49,7 @@ pub(crate) struct K3sRestoreArgs {
     #[arg(long, value_name = "NODE")]
     pub(crate) on: Option<String>,
     /// Confirm with the cluster's name instead of a prompt.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
 }
 

@@ -68,6 +68,9 @@ use crate::workspace::options::Globals;
 /// Parses the arguments and runs the command.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let mut arguments: Vec<OsString> = arguments.into_iter().collect();
+    if let Some(exit) = cli::completions::answer_shell(&arguments) {
+        return exit;
+    }
     let deprecated = upgrade_arguments(&mut arguments, Aliases::built_in());
     let cli = match Cli::read(arguments.iter().cloned()) {
         Ok(cli) => cli,
@@ -101,13 +104,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         (Err(failure), Command::DriftCheck(args)) => drift::fail(&ui, &cli.globals, args, failure),
         (Err(failure), _) => Err(failure),
     };
-    match result {
-        Ok(exit) => exit,
-        Err(failure) => {
-            print_failure(&ui, &failure);
-            failure.exit()
-        }
-    }
+    result.inspect_err(|failure| print_failure(&ui, failure)).unwrap_or_else(|failure| failure.exit())
 }
 
 fn ui_options(globals: &Globals) -> UiOptions {

@@ -37,9 +37,9 @@ pub(crate) struct RedisPromoteArgs {
     pub(crate) name: String,
     /// Promote the node even if it is known to lack data that the other node has.
     #[arg(long)]
-    pub(crate) allow_data_loss: bool,
+    pub(crate) accept_data_loss: bool,
     /// Confirm with the cluster's name instead of a prompt.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
 }
 
@@ -84,7 +84,7 @@ async fn promote(
         target: &args.name,
         peer,
         is_peer_reachable: reached.ok.contains_key(peer),
-        allow_data_loss: args.allow_data_loss,
+        accept_data_loss: args.accept_data_loss,
     };
     let method = promotion.choose_method().await?;
     if method == Method::Unchanged {

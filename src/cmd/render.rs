@@ -38,7 +38,7 @@ pub(crate) struct RenderArgs {
     #[arg(long, value_name = "NODE", conflicts_with_all = ["template", "host"])]
     pub(crate) probe: Option<String>,
     /// Render the template for this node.
-    #[arg(long, value_name = "NODE", required_unless_present = "probe")]
+    #[arg(long = "on", value_name = "NODE", required_unless_present = "probe")]
     pub(crate) host: Option<String>,
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct RollbackArgs {
     #[arg(value_name = "RUN")]
     pub(crate) run: Option<String>,
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(short = 'y', long)]
     pub(crate) auto_approve: bool,
 }
 

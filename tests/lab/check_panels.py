@@ -36,7 +36,7 @@ def render_dashboards(node: str) -> list[Json]:
     with tempfile.NamedTemporaryFile("w", dir=".", suffix=".toml") as copy:
         copy.write(inventory + (f'\n[grafana]\nhosts = ["{node}"]\n' if grafana is None else ""))
         copy.flush()
-        lines = output_of("hacluster", "-f", copy.name, "--json", "render", "grafana/dashboard.json.j2", "--host", node)
+        lines = output_of("hacluster", "-f", copy.name, "--json", "render", "grafana/dashboard.json.j2", "--on", node)
     return [json.loads(event["text"]) for event in map(json.loads, lines.splitlines()) if event["type"] == "rendered"]
 
 

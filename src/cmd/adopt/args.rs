@@ -11,6 +11,6 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub(crate) struct AdoptArgs {
     /// Confirm with the cluster's name instead of a prompt.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
 }

@@ -19,7 +19,7 @@ pub(crate) struct ApplyArgs {
     #[arg(value_name = "FILE", conflicts_with_all = ["target", "exclude", "on", "allow_destroy", "adopt"])]
     pub(crate) plan: Option<PathBuf>,
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(short = 'y', long)]
     pub(crate) auto_approve: bool,
     /// Start no new steps after a failure; running steps finish.
     #[arg(long)]

@@ -80,7 +80,9 @@ impl Walk<'_> {
         if text == "--" {
             return Next::End;
         }
-        if single_dash_name(&text).is_some_and(|name| has_long_flag(self.root, name)) {
+        let is_deprecated =
+            |name| self.aliases.replacement(Scope::Argument, &format!("{}--{name}", self.path)).is_some();
+        if single_dash_name(&text).is_some_and(|name| has_long_flag(self.root, name) || is_deprecated(name)) {
             text.insert(0, '-');
             // Add the dash to the original argument instead of using `text`, because the flag's value may
             // be a path that is not UTF-8.

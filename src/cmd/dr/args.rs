@@ -28,7 +28,7 @@ pub(crate) struct PromoteArgs {
     /// Proceed even if another reachable region has newer data.
     #[arg(long)]
     pub(crate) accept_data_loss: bool,
-    /// Skip the prompt by giving the cluster's name.
+    /// Confirm with the cluster's name instead of a prompt.
     #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
 }
@@ -45,7 +45,7 @@ pub(crate) struct DemoteArgs {
     /// Set the data directories aside, and copy the primary region again.
     #[arg(long)]
     pub(crate) reinit: bool,
-    /// Skip the prompt by giving the cluster's name.
+    /// Confirm with the cluster's name instead of a prompt.
     #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
 }

@@ -33,7 +33,7 @@ pub(crate) enum ImportCommand {
         #[arg(long)]
         check: bool,
         /// Confirm with the cluster's name instead of a prompt.
-        #[arg(long, value_name = "NAME", conflicts_with = "check")]
+        #[arg(long, value_name = "CLUSTER", conflicts_with = "check")]
         confirm: Option<String>,
     },
     /// Remove an unfinished import from the cluster and the source.
@@ -44,7 +44,7 @@ pub(crate) enum ImportCommand {
         #[arg(long)]
         force: bool,
         /// Do not ask for confirmation.
-        #[arg(long)]
+        #[arg(short = 'y', long)]
         auto_approve: bool,
     },
 }
@@ -70,6 +70,6 @@ pub(crate) struct ImportSourceArgs {
     #[arg(long)]
     pub(crate) check: bool,
     /// Do not ask for confirmation.
-    #[arg(long, conflicts_with = "check")]
+    #[arg(short = 'y', long, conflicts_with = "check")]
     pub(crate) auto_approve: bool,
 }

@@ -19,6 +19,7 @@ pub(crate) enum NodeCommand {
     /// with their own commands stays so. The leader roles do not move back.
     Undrain {
         /// The name of the node.
+        #[arg(value_name = "NODE")]
         name: String,
     },
 }
@@ -31,6 +32,7 @@ pub(crate) enum NodeCommand {
 #[derive(Debug, Args)]
 pub(crate) struct DrainArgs {
     /// The name of the node.
+    #[arg(value_name = "NODE")]
     pub(crate) name: String,
     /// Drain the node even if the cluster cannot run without it.
     #[arg(long)]
@@ -96,6 +98,7 @@ impl AddArgs {
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArgs {
     /// The name of the node.
+    #[arg(value_name = "NODE")]
     pub(crate) name: String,
     /// The `ssh_host` of a node that is no longer in the inventory.
     #[arg(long, value_name = "HOST")]
@@ -106,7 +109,7 @@ pub(crate) struct RemoveArgs {
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = parse_timeout)]
     pub(crate) timeout: u32,
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(short = 'y', long)]
     pub(crate) auto_approve: bool,
     /// Remove the node even if it has the only copy of a volume or another store.
     #[arg(long)]

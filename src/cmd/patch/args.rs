@@ -33,6 +33,6 @@ pub(crate) struct PatchArgs {
     #[arg(value_parser = |text: &str| SECONDS.parse_flag(text, 1..=86_400))]
     pub(crate) timeout: u32,
     /// Do not ask for confirmation.
-    #[arg(long, conflicts_with = "check")]
+    #[arg(short = 'y', long, conflicts_with = "check")]
     pub(crate) auto_approve: bool,
 }

@@ -42,6 +42,6 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     pub(crate) discard: bool,
     /// Confirm with the cluster's name instead of a prompt.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "CLUSTER")]
     pub(crate) confirm: Option<String>,
 }

@@ -117,7 +117,7 @@ reinstall_primary() {
     lab reset node1
     apply
     has_all_writes node2
-    prints --allow-data-loss hacluster redis promote node1 --confirm cold
+    prints --accept-data-loss hacluster redis promote node1 --confirm cold
     hacluster redis promote node2 --confirm cold
     expect_roles node2 node1
 }

@@ -107,7 +107,7 @@ fn exercise_secrets(stage: &mut Stage) -> Result {
 
     check_failed_step_is_redacted(stage)?;
     for args in [
-        &["render", "patroni/config.yml.j2", "--host", "node1"][..],
+        &["render", "patroni/config.yml.j2", "--on", "node1"][..],
         &["graph", "--steps"],
         &["status"],
         &["drift-check", "--json"],

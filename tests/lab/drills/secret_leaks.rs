@@ -39,7 +39,7 @@ fn check_for_leaks(stage: &mut Stage) -> Result<String> {
     store_certificate(stage)?;
     // These commands print cluster details, so they are the most likely to leak a secret.
     for args in [
-        &["render", "patroni/config.yml.j2", "--host", "node1"][..],
+        &["render", "patroni/config.yml.j2", "--on", "node1"][..],
         &["graph", "--steps"],
         &["status"],
         &["plan", "--json", "--html", "plan.html"],

@@ -36,14 +36,14 @@ enum Refusal {
 }
 
 /// Chooses the method. `peer` is `None` if the other node cannot be controlled.
-fn choose(target: RedisState, peer: Option<RedisState>, allow_data_loss: bool) -> Result<Method, Refusal> {
+fn choose(target: RedisState, peer: Option<RedisState>, accept_data_loss: bool) -> Result<Method, Refusal> {
     let is_behind = peer.is_some_and(|peer| peer.role == Primary || peer.generation > target.generation);
     match (target.role, peer.map(|peer| peer.role)) {
         (Unavailable, _) => Err(Refusal::TargetUnavailable),
         (_, None) if target.is_peer_primary => Err(Refusal::PrimaryAlive),
         (ReadOnly, Some(Primary)) if target.is_replicating() => Ok(Method::Switchover),
         (Primary, _) if !is_behind => Ok(Method::Unchanged),
-        _ if (is_behind || target.generation == 0) && !allow_data_loss => Err(Refusal::MissingData),
+        _ if (is_behind || target.generation == 0) && !accept_data_loss => Err(Refusal::MissingData),
         _ => Ok(Method::Failover),
     }
 }
@@ -54,7 +54,7 @@ pub(crate) struct Promotion<'a> {
     /// The other Redis node.
     pub(crate) peer: &'a str,
     pub(crate) is_peer_reachable: bool,
-    pub(crate) allow_data_loss: bool,
+    pub(crate) accept_data_loss: bool,
 }
 
 impl Promotion<'_> {
@@ -101,7 +101,7 @@ impl Promotion<'_> {
             self.failure(Reason::Usage, "the standby is not set up there").hint("run `hacluster apply` first")
         })?;
         let peer = if self.is_peer_reachable { self.state(self.peer).await? } else { None };
-        let method = choose(target, peer, self.allow_data_loss).map_err(|refusal| self.explain(refusal))?;
+        let method = choose(target, peer, self.accept_data_loss).map_err(|refusal| self.explain(refusal))?;
         Ok((method, peer))
     }
 
@@ -116,7 +116,7 @@ impl Promotion<'_> {
                 .hint(format!("restore SSH access to {peer}, or power that node off")),
             Refusal::MissingData => self
                 .failure(Reason::Unsafe, &format!("that node has no current copy of the data on {peer}"))
-                .hint(format!("wait until {target} replicates, or pass --allow-data-loss to use its data")),
+                .hint(format!("wait until {target} replicates, or pass --accept-data-loss to use its data")),
         }
     }
 
@@ -132,10 +132,7 @@ impl Promotion<'_> {
     async fn shell(&self, host: &str, script: &str) -> Result<String, Failure> {
         let output = self.hosts.run(host, script, CALL_TIMEOUT).await;
         let output = output.map_err(|error| self.failure(Reason::Unreachable, &error))?;
-        if !output.success() {
-            return Err(self.failure(Reason::Host, &format!("{host}: {}", output.redacted_error_text())));
-        }
-        Ok(output.stdout_text().into_owned())
+        output.into_result().map_err(|why| self.failure(Reason::Host, &format!("{host}: {why}")))
     }
 
     fn failure(&self, reason: Reason, cause: &str) -> Failure {

@@ -139,7 +139,7 @@ receivers() {
     prints 0 accepted hacluster alerts test
     forget_messages
 
-    id=$(hacluster --json alerts silence DiskAlmostFull --node node1 --for 30m | jq -r 'select(.id).id')
+    id=$(hacluster --json alerts silence DiskAlmostFull --on node1 --for 30m | jq -r 'select(.id).id')
     prints 0 'alertname=DiskAlmostFull, node=node1' hacluster alerts
     prints 0 'Ended the silence' hacluster alerts unsilence "$id"
     prints 1 'no active silence' hacluster alerts unsilence "$id"
