@@ -6,15 +6,15 @@ of the settings. A release starts the unused slot, and stops the other only afte
 application's HAProxy sends new connections to the slot that became healthy last, and refuses them if there is none.
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import base64
 import contextlib
 import csv
-import fcntl
 import io
 import json
 import os
 import re
-import socket
 import subprocess
 import sys
 import tempfile
@@ -22,6 +22,20 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
+
+from hacluster_node import (
+    Failure,
+    Json,
+    accepts_connections,
+    attempts,
+    capture,
+    curl,
+    exit_on,
+    file_lock,
+    read_object,
+    send_haproxy_command,
+    write_durably,
+)
 
 CONFIG = Path("/etc/hacluster/apps")
 STATE = Path("/var/lib/hacluster-apps")
@@ -35,53 +49,11 @@ SCRATCH_DIRECTORIES = ["/run", "/tmp", "/var/cache", "/var/log", "/var/run", "/v
 MULTIPLIERS = {"n": 1e-9, "u": 1e-6, "m": 1e-3, "": 1.0, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "P": 1e15, "E": 1e18}
 MULTIPLIERS |= {f"{prefix}i": 1024.0**power for power, prefix in enumerate("KMGTPE", 1)}
 
-Settings = dict[str, Any]
-
-
-class Failure(Exception):
-    """An error that is reported without a traceback."""
-
-
-def run(*command: str, timeout: float | None = None) -> subprocess.CompletedProcess[str]:
-    """Runs a command, and captures stdout and stderr together."""
-    return subprocess.run(
-        command,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        errors="replace",
-        timeout=timeout,
-    )
+Settings = Json
 
 
 def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.25)
-    return True
-
-
-def accepts_connections(address: str, port: int) -> bool:
-    try:
-        socket.create_connection((address, port), timeout=3).close()
-    except OSError:
-        return False
-    return True
-
-
-def write_durably(path: Path, text: str) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.NamedTemporaryFile("w", dir=path.parent, delete=False, encoding="utf-8") as file:
-        file.write(text)
-        file.flush()
-        os.fsync(file.fileno())
-    os.replace(file.name, path)
-    directory = os.open(path.parent, os.O_RDONLY)
-    os.fsync(directory)
-    os.close(directory)
+    return any(condition() for _ in attempts(seconds, 0.25))
 
 
 def is_empty_directory(path: Path) -> bool:
@@ -139,22 +111,21 @@ def run_to_completion(container: str, settings: Settings, command: list[str], se
     try:
         return subprocess.run(arguments, stdin=subprocess.DEVNULL, close_fds=False, timeout=seconds).returncode
     except subprocess.TimeoutExpired:
-        run("docker", "rm", "--force", container)
+        capture("docker", "rm", "--force", container)
         raise Failure(f"{container} did not finish within {seconds} s and was stopped") from None
 
 
 def health_error(settings: Settings, address: str) -> str | None:
     """Requests the health path, and returns the reason if the request fails."""
     url = f"http://{address}:{settings['node_port']}{settings['health']}"
-    options = ["-qfsS", "--noproxy", "*", "-m", "3", "-o", "/dev/null", "-H", f"Host: {settings['host_name']}"]
-    result = run("curl", *options, url)
+    result = curl("-o", "/dev/null", "-H", f"Host: {settings['host_name']}", url)
     return f"GET {settings['health']}: {result.stdout.strip()}" if result.returncode else None
 
 
-def inspect(kind: str, name: str) -> dict[str, Any]:
+def inspect(kind: str, name: str) -> Json:
     """Returns Docker's description of an image or container, which is empty if there is none."""
-    result = run("docker", kind, "inspect", "--", name)
-    description: dict[str, Any] = {} if result.returncode else json.loads(result.stdout)[0]
+    result = capture("docker", kind, "inspect", "--", name)
+    description: Json = {} if result.returncode else json.loads(result.stdout)[0]
     return description
 
 
@@ -198,12 +169,10 @@ class App:
         self.runtime = RUNTIME / name
 
     def desired(self) -> Settings:
-        settings: Settings = json.loads((CONFIG / f"{self.name}.json").read_bytes())
-        return settings
+        return read_object(CONFIG / f"{self.name}.json")
 
     def settings(self, slot: str) -> Settings:
-        settings: Settings = json.loads((self.state / f"{slot}.json").read_bytes())
-        return settings
+        return read_object(self.state / f"{slot}.json")
 
     def current_slot(self) -> str | None:
         slot: str | None = read_json(self.state / "current.json")
@@ -227,11 +196,8 @@ class App:
 
     def query_proxy(self, command: str) -> str:
         """Sends a command to HAProxy. A stopped proxy calls `route` when it starts, so that is not an error."""
-        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(10)
-            connection.connect(f"/run/app-{self.name}.proxy/admin.sock")
-            connection.sendall(f"{command}\n".encode())
-            return connection.makefile().read()
+        with contextlib.suppress(OSError):
+            return send_haproxy_command(f"/run/app-{self.name}.proxy/admin.sock", command, timeout=10)
         return ""
 
     def open_connections(self, slot: str) -> int:
@@ -241,9 +207,7 @@ class App:
     @contextlib.contextmanager
     def healthy_slots(self) -> Iterator[list[str]]:
         """Yields the healthy slots, oldest first, and points the proxy at the last slot that remains."""
-        self.runtime.mkdir(parents=True, exist_ok=True)
-        with open(self.runtime / "lock", "w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
+        with file_lock(self.runtime / "lock"):
             slots = read_json(self.runtime / "healthy.json") or []
             yield slots
             write_durably(self.runtime / "healthy.json", json.dumps(slots))
@@ -295,22 +259,22 @@ class App:
             return
         self.withdraw(slot)
         wait_until(lambda: self.open_connections(slot) == 0, settings["stop_timeout"])
-        run("docker", "pause", self.container(slot))
+        capture("docker", "pause", self.container(slot))
         try:
             for source, path in copies.items():
                 path.mkdir(parents=True, exist_ok=True)
-                if (result := run("cp", "--archive", "--no-target-directory", source, str(path))).returncode:
+                if (result := capture("cp", "--archive", "--no-target-directory", source, str(path))).returncode:
                     raise Failure(f"cannot copy the volume of {self.name} to {path}: {result.stdout.strip()}")
             os.sync()
             yield
         except Failure:
             for path in copies.values():
-                run("find", str(path), "-mindepth", "1", "-delete")
+                capture("find", str(path), "-mindepth", "1", "-delete")
             with self.healthy_slots() as slots:
                 slots.append(slot)
             raise
         finally:
-            run("docker", "unpause", self.container(slot))
+            capture("docker", "unpause", self.container(slot))
 
     def create_volume_directories(self, settings: Settings) -> None:
         """Creates the missing directory of an image's VOLUME with the image's files and owner, as Docker would."""
@@ -318,12 +282,12 @@ class App:
         for target, path in self.new_directories(settings).items():
             if target not in declared or path.exists():
                 continue
-            container = run("docker", "create", "--pull=never", "--", settings["image"], "true").stdout.split()[-1]
+            container = capture("docker", "create", "--pull=never", "--", settings["image"], "true").stdout.split()[-1]
             mounts = inspect("container", container).get("Mounts", [])
             path.parent.mkdir(parents=True, exist_ok=True)
             for source in (mount["Source"] for mount in mounts if mount["Destination"] == target):
-                run("cp", "--archive", "--no-target-directory", source, str(path))
-            run("docker", "rm", "--volumes", container)
+                capture("cp", "--archive", "--no-target-directory", source, str(path))
+            capture("docker", "rm", "--volumes", container)
 
     # The commands of playbook steps.
 
@@ -334,7 +298,7 @@ class App:
                 token = base64.b64encode(f"{login['username']}:{login['password']}".encode()).decode()
                 Path(directory, "config.json").write_text(json.dumps({"auths": {registry_of(image): {"auth": token}}}))
                 os.environ["DOCKER_CONFIG"] = directory
-            result = run("docker", "pull", "--quiet", "--", image)
+            result = capture("docker", "pull", "--quiet", "--", image)
         if result.returncode:
             raise Failure(f"cannot pull {image} for {self.name}: {result.stdout.strip()}")
 
@@ -364,11 +328,11 @@ class App:
     def start_slot(self, slot: str, outcome: str) -> None:
         """Starts a slot and waits until it is healthy. The error of a failure has its log, followed by `outcome`."""
         started = time.time()
-        if run("systemctl", "start", self.unit(slot)).returncode:
-            run("systemctl", "stop", self.unit(slot))
-            run("systemctl", "reset-failed", self.unit(slot))
-            run("journalctl", "--sync")
-            log = run("journalctl", "-qocat", "-n12", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(slot)}")
+        if capture("systemctl", "start", self.unit(slot)).returncode:
+            capture("systemctl", "stop", self.unit(slot))
+            capture("systemctl", "reset-failed", self.unit(slot))
+            capture("journalctl", "--sync")
+            log = capture("journalctl", "-qocat", "-n12", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(slot)}")
             raise Failure(f"{log.stdout}{self.settings(slot)['image']} did not become healthy; {outcome}")
 
     def release(self) -> None:
@@ -377,8 +341,8 @@ class App:
         refuse_unmapped_volumes(self.name, settings)
         if not old:
             self.wait_for_services(settings)
-        run("systemctl", "daemon-reload")
-        run("systemctl", "stop", self.unit(new))
+        capture("systemctl", "daemon-reload")
+        capture("systemctl", "stop", self.unit(new))
         replaced = read_json(self.state / f"{new}.json")
         write_durably(self.state / f"{new}.json", json.dumps(settings))
         outcome = f"{self.settings(old)['image']} keeps running" if old else "there is no earlier release"
@@ -387,10 +351,10 @@ class App:
             self.start_slot(new, outcome)
             write_durably(self.state / "current.json", json.dumps(new))
         if old:
-            run("systemctl", "stop", self.unit(old))
+            capture("systemctl", "stop", self.unit(old))
             # The previous image stays for a rollback. Docker refuses to remove an image that a container uses.
             if replaced and replaced["image"] not in (settings["image"], self.settings(old)["image"]):
-                run("docker", "image", "rm", "--", replaced["image"])
+                capture("docker", "image", "rm", "--", replaced["image"])
 
     def is_healthy(self) -> bool:
         settings = self.settings(self.released_slot())
@@ -410,7 +374,7 @@ class App:
     def run_slot(self, slot: str) -> None:
         settings = self.settings(slot)
         # A power failure leaves the stopped container behind.
-        run("docker", "rm", "--force", "--volumes", self.container(slot))
+        capture("docker", "rm", "--force", "--volumes", self.container(slot))
         publish = [f"--publish={SLOTS[slot]}:{settings['node_port']}:{settings['port']}"]
         options = [] if settings["worker"] else publish
         os.execvp("docker", docker_run(self.container(slot), settings, options, settings["command"]))
@@ -427,12 +391,12 @@ class App:
             if not settings["worker"]:
                 error = health_error(settings, SLOTS[slot]) or ""
                 return not error
-            if not running_since and run("docker", "top", self.container(slot)).returncode == 0:
+            if not running_since and capture("docker", "top", self.container(slot)).returncode == 0:
                 running_since = time.monotonic()
             return running_since is not None and time.monotonic() - running_since > WORKER_MIN_SECONDS
 
         if not wait_until(is_healthy, settings["start_timeout"]):
-            run("docker", "rm", "--force", "--volumes", self.container(slot))
+            capture("docker", "rm", "--force", "--volumes", self.container(slot))
             raise Failure(f"the container is not healthy after {settings['start_timeout']} s: {error}")
         with self.healthy_slots() as slots:
             slots[:] = [other for other in slots if other != slot] + [slot]
@@ -441,11 +405,11 @@ class App:
         seconds = self.settings(slot)["stop_timeout"]
         self.withdraw(slot)
         wait_until(lambda: self.open_connections(slot) == 0, seconds)
-        run("docker", "stop", "-t", str(seconds), self.container(slot))
+        capture("docker", "stop", "-t", str(seconds), self.container(slot))
 
     def remove(self, slot: str) -> None:
         self.withdraw(slot)
-        run("docker", "rm", "--force", "--volumes", self.container(slot))
+        capture("docker", "rm", "--force", "--volumes", self.container(slot))
 
     def run_job(self, name: str) -> None:
         job = read_json(CONFIG / f"{self.name}.job-{name}.json")
@@ -455,7 +419,7 @@ class App:
                 print(f"skipped, because {node['name']} runs the job")
                 return
         container = self.container(f"job-{name}")
-        run("docker", "rm", "--force", "--volumes", container)
+        capture("docker", "rm", "--force", "--volumes", container)
         if status := run_to_completion(container, settings, job["command"], job["timeout"]):
             raise Failure(f"the job {name} exited with status {status}")
 
@@ -465,7 +429,7 @@ class App:
         os.execvp("docker", ["docker", "exec", self.container(self.released_slot()), *command])
 
     def report(self) -> None:
-        failed = run("systemctl", "list-units", "--failed", "--output=json", f"app-{self.name}.job-*.service")
+        failed = capture("systemctl", "list-units", "--failed", "--output=json", f"app-{self.name}.job-*.service")
         jobs = [unit["unit"].split(".")[1].removeprefix("job-") for unit in json.loads(failed.stdout)]
         settings = self.current()
         is_healthy = settings is not None and not health_error(settings, settings["address"])
@@ -481,10 +445,8 @@ def main(arguments: list[str]) -> int | str:
     if len(arguments) < 2 or arguments[0] not in COMMANDS:
         return f"usage: hacluster-app {'|'.join(COMMANDS)} APP [ARGUMENT...]"
     os.umask(0o077)
-    try:
+    with exit_on(Failure, FileNotFoundError):
         return int(getattr(App(arguments[1]), arguments[0].replace("-", "_"))(*arguments[2:]) is False)
-    except (Failure, FileNotFoundError) as error:
-        return str(error)
 
 
 if __name__ == "__main__":

@@ -14,6 +14,8 @@ These files in the project's state directory record its history on this node:
   restored   the name of the other node's archive that was restored last
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import contextlib
 import fcntl
 import json
@@ -21,12 +23,13 @@ import os
 import re
 import socket
 import ssl
-import subprocess
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import BinaryIO
+
+from hacluster_node import Failure, Json, execute, exit_on, file_lock, mutual_tls, read_object, write_durably
 
 CONFIG = Path("/etc/hacluster/compose")
 STATE = Path("/var/lib/hacluster-compose")
@@ -39,15 +42,9 @@ ARCHIVE_NAME = r"\d{8}T\d{6}Z_[a-z0-9-]+\.tar\.gz"
 # Mounts below these directories are not a project's data.
 SYSTEM_DIRECTORIES = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/log", "/var/run"]
 
-Message = dict[str, Any]
-
-
-class Failure(Exception):
-    """An error that is reported without a traceback."""
-
 
 def run(*command: str | Path) -> str:
-    result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
+    result = execute(*command)
     if result.returncode:
         raise Failure("\n".join(result.stderr.splitlines()[-8:]) or f"{command[0]} exited with {result.returncode}")
     return result.stdout
@@ -55,15 +52,6 @@ def run(*command: str | Path) -> str:
 
 def timestamp() -> str:
     return time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-
-
-def write_durably(path: Path, text: str) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    new = path.with_name(f"{path.name}.new")
-    new.write_text(text)
-    run("sync", new)
-    new.replace(path)
-    run("sync", path.parent)
 
 
 def is_below(path: str, directories: Iterable[str | Path]) -> bool:
@@ -74,24 +62,19 @@ def has_contents(path: Path) -> bool:
     return any(entry.name != "lost+found" for entry in path.iterdir()) if path.is_dir() else path.is_file()
 
 
-def inspect(kind: str, *names: str) -> list[Message]:
+def inspect(kind: str, *names: str) -> list[Json]:
     """Returns Docker's description of those objects that exist."""
-    command = ["docker", kind, "inspect", "--", *names]
-    output = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True).stdout
-    found: list[Message] = json.loads(output or "[]")
-    return found
+    return list(json.loads(execute("docker", kind, "inspect", "--", *names).stdout or "[]"))
 
 
-def is_local(volume: Message) -> bool:
+def is_local(volume: Json) -> bool:
     """A volume with options, such as an NFS export, keeps its data elsewhere."""
     return volume["Driver"] == "local" and not volume["Options"]
 
 
-def tls_context(purpose: ssl.Purpose) -> ssl.SSLContext:
-    context = ssl.create_default_context(purpose, cafile="/etc/hacluster/pki/ca.crt")
-    context.load_cert_chain(CONFIG / "node.crt", CONFIG / "node.key")
-    context.verify_mode, context.minimum_version = ssl.CERT_REQUIRED, ssl.TLSVersion.TLSv1_3
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+def tls_context(*, is_server: bool) -> ssl.SSLContext:
+    context = mutual_tls("/etc/hacluster/pki/ca.crt", CONFIG / "node.crt", CONFIG / "node.key", is_server=is_server)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
     return context
 
 
@@ -105,21 +88,16 @@ class Project:
         self.label = f"--filter=label=com.docker.compose.project={name}"
 
     @property
-    def settings(self) -> Message:
-        settings: Message = json.loads((self.directory / "project.json").read_bytes())
-        return settings
+    def settings(self) -> Json:
+        return read_object(self.directory / "project.json")
 
     def compose(self, *arguments: str, file: str | None = None) -> str:
         options = [f"--project-name={self.name}", f"--project-directory={self.directory}"]
         files = [file] if file else [self.directory / "compose.yaml", *self.state.glob("volumes.json")]
         return run("docker", "compose", *options, *(f"--file={name}" for name in files), *arguments)
 
-    @contextlib.contextmanager
-    def lock(self) -> Iterator[None]:
-        self.state.mkdir(parents=True, exist_ok=True)
-        with open(self.state / "lock", "w") as file:
-            fcntl.flock(file, fcntl.LOCK_EX)
-            yield
+    def lock(self) -> contextlib.AbstractContextManager[None]:
+        return file_lock(self.state / "lock")
 
     def is_locked(self) -> bool:
         try:
@@ -134,23 +112,23 @@ class Project:
 
     # The project's data.
 
-    def config(self) -> Message:
+    def config(self) -> Json:
         """Returns the resolved Compose file."""
-        config: Message = json.loads(self.compose("config", "--format=json", file=str(self.directory / "compose.yaml")))
+        config: Json = json.loads(self.compose("config", "--format=json", file=str(self.directory / "compose.yaml")))
         return config
 
     @staticmethod
-    def writable_mounts(config: Message, kind: str) -> set[str]:
+    def writable_mounts(config: Json, kind: str) -> set[str]:
         mounts = (mount for service in config["services"].values() for mount in service.get("volumes", []))
         return {one["source"] for one in mounts if one["type"] == kind and "source" in one and not one.get("read_only")}
 
-    def mounted_volumes(self, config: Message) -> list[str]:
+    def mounted_volumes(self, config: Json) -> list[str]:
         return [config["volumes"][key]["name"] for key in sorted(self.writable_mounts(config, "volume"))]
 
     def own_volumes(self) -> list[str]:
         return run("docker", "volume", "ls", "--quiet", self.label).split()
 
-    def directories(self, config: Message) -> list[str]:
+    def directories(self, config: Json) -> list[str]:
         """Returns `directories` and the relative mounts, except for those that include hacluster's own files."""
         managed = [str(self.directory / name) for name in ("compose.yaml", ".env", "project.json")]
         mounts = (path for path in sorted(self.writable_mounts(config, "bind")) if is_below(path, [CONFIG]))
@@ -180,7 +158,7 @@ class Project:
 
     def name_anonymous_volumes(self) -> None:
         """Replaces each anonymous volume with a named one, because `down` would abandon the anonymous volume."""
-        override: Message = {"services": {}, "volumes": {}}
+        override: Json = {"services": {}, "volumes": {}}
         for name, service in self.config()["services"].items():
             if service.get("volumes_from") or service.get("deploy", {}).get("replicas", service.get("scale", 1)) > 1:
                 continue
@@ -292,7 +270,7 @@ class Project:
 
     # The other node.
 
-    def describe(self) -> Message:
+    def describe(self) -> Json:
         newest = self.archives()[-1:]
         return {
             "is_running": bool(run("docker", "ps", "--quiet", self.label)),
@@ -303,9 +281,9 @@ class Project:
             "newest": {"archive": newest[0].name, "size": newest[0].stat().st_size} if newest else None,
         }
 
-    def query_peer(self, archive: Path | None = None, fetch: bool = False) -> Message:
+    def query_peer(self, archive: Path | None = None, fetch: bool = False) -> Json:
         """Returns the state of the other node. It first sends `archive`, or afterwards fetches the newest archive."""
-        peer, context = self.settings["peer"], tls_context(ssl.Purpose.SERVER_AUTH)
+        peer, context = self.settings["peer"], tls_context(is_server=False)
         upload = {"archive": archive.name, "size": archive.stat().st_size} if archive else {}
         plain = socket.create_connection((peer, PORT), 5)
         # A busy node must not be mistaken for one that is down.
@@ -315,14 +293,14 @@ class Project:
             if archive:
                 with archive.open("rb") as file:
                     tls.sendfile(file)
-            response: Message = json.loads(stream.readline() or '{"error": "no response"}')
+            response: Json = json.loads(stream.readline() or '{"error": "no response"}')
             if "error" in response:
                 raise ConnectionError(response["error"])
             if fetch:
                 self.store_stream(stream, response["newest"]["archive"], response["newest"]["size"])
         return response
 
-    def peer_state(self) -> Message | None:
+    def peer_state(self) -> Json | None:
         try:
             return self.query_peer() if self.settings["peer"] else None
         except OSError:
@@ -334,7 +312,7 @@ class Project:
         with self.lock():
             self.store_stream(stream, name, size)
 
-    def wait_for_handover(self, is_taking_over: bool) -> Message | None:
+    def wait_for_handover(self, is_taking_over: bool) -> Json | None:
         """Waits until the other node has given up the project, and returns its state if it responds."""
         deadline, has_responded = time.monotonic() + HANDOVER_SECONDS, False
         while True:
@@ -354,7 +332,7 @@ class Project:
                 raise Failure(f"{self.name} is active on {self.settings['peer']}; run `hacluster apply`")
             time.sleep(2)
 
-    def fetch_newest(self, peer: Message | None) -> None:
+    def fetch_newest(self, peer: Json | None) -> None:
         """Gets the other node's newest archive, and fails if the project would start empty although it may have one."""
         newest, archives = peer and peer.get("newest"), self.archives()
         if newest and (not archives or newest["archive"] > archives[-1].name):
@@ -544,7 +522,7 @@ def serve() -> None:
     # `hacluster status` connects without sending anything.
     if not plain.recv(1, socket.MSG_PEEK):
         return
-    with tls_context(ssl.Purpose.CLIENT_AUTH).wrap_socket(plain, server_side=True) as tls, tls.makefile("rb") as stream:
+    with tls_context(is_server=True).wrap_socket(plain, server_side=True) as tls, tls.makefile("rb") as stream:
         requested = None
         try:
             request, certificate = json.loads(stream.readline(1024)), tls.getpeercert() or {}
@@ -571,12 +549,10 @@ COMMANDS += ["can-hand-over", "has-copy", "omitted", "dump", "load"]
 
 if __name__ == "__main__":
     os.umask(0o077)
-    try:
+    with exit_on(Failure, OSError):
         if sys.argv[1:] == ["serve"]:
             serve()
         elif len(sys.argv) > 2 and sys.argv[1] in COMMANDS:
             getattr(Project(sys.argv[2]), sys.argv[1].replace("-", "_"))(*sys.argv[3:])
         else:
             sys.exit(f"usage: hacluster-compose {'|'.join(COMMANDS)} PROJECT")
-    except (Failure, OSError) as failure:
-        sys.exit(str(failure))

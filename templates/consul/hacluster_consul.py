@@ -1,18 +1,22 @@
 #!/usr/bin/python3 -B
 """Managed by hacluster. Maintains the ACLs, the gossip key and the snapshots of Consul, from one of its servers."""
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
 import subprocess
 import sys
 import tarfile
 import time
 from collections.abc import Callable, Iterator
-from http.client import HTTPConnection, HTTPException
+from http.client import HTTPException
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-SETTINGS = json.loads(Path("/etc/hacluster/consul.json").read_text())
+from hacluster_node import Failure, Json, attempts, exit_on, http_request, read_object
+
+SETTINGS = read_object("/etc/hacluster/consul.json")
 SNAPSHOTS = Path("/var/backups/consul")
 KEYRINGS = [Path("/var/lib/consul/serf", name) for name in ("local.keyring", "remote.keyring")]
 ANONYMOUS_ACCESSOR = "00000000-0000-0000-0000-000000000002"
@@ -42,16 +46,11 @@ POLICIES = {
 Request = tuple[str, str, Any]
 
 
-class Failure(Exception):
-    """An error that is reported without a traceback."""
-
-
 def call(method: str, path: str, body: Any = None, token: str = "management_token") -> Any:
-    connection = HTTPConnection("127.0.0.1", 8500, timeout=30)
+    headers = {"X-Consul-Token": SETTINGS[token]}
     try:
-        connection.request(method, f"/v1/{path}", body and json.dumps(body), {"X-Consul-Token": SETTINGS[token]})
-        response = connection.getresponse()
-        text = response.read().decode()
+        with http_request(method, f"http://127.0.0.1:8500/v1/{path}", 30, None, body, headers) as response:
+            text = response.read().decode()
     except (OSError, HTTPException) as error:
         raise Failure(f"cannot reach Consul: {error}") from None
     if response.status != 200:
@@ -59,7 +58,7 @@ def call(method: str, path: str, body: Any = None, token: str = "management_toke
     return json.loads(text or "null")
 
 
-def policy_names(token: dict[str, Any]) -> list[str]:
+def policy_names(token: Json) -> list[str]:
     return [policy["Name"] for policy in token.get("Policies") or []]
 
 
@@ -96,17 +95,15 @@ def check_acl() -> None:
 
 def apply_acl() -> None:
     # A new leader accepts the management token only after it has initialized the ACL system.
-    deadline = time.monotonic() + 60
-    while True:
+    for _ in attempts(60, 1):
         try:
             for changes in (policy_changes, token_changes):
                 for request in changes():
                     call(*request)
             return
-        except Failure:
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(1)
+        except Failure as failure:
+            last_failure = failure
+    raise last_failure
 
 
 def check_federation() -> None:
@@ -229,7 +226,5 @@ COMMANDS: dict[str, Callable[[], None]] = {
 if __name__ == "__main__":
     if len(sys.argv) != 2 or sys.argv[1] not in COMMANDS:
         sys.exit(f"usage: hacluster-consul {'|'.join(COMMANDS)}")
-    try:
+    with exit_on(Failure):
         COMMANDS[sys.argv[1]]()
-    except Failure as failure:
-        sys.exit(str(failure))

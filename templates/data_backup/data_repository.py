@@ -4,6 +4,8 @@ restic keeps a snapshot even if it could not read every file. A snapshot therefo
 received the tag `complete`.
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import contextlib
 import json
 import os
@@ -15,7 +17,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
-from typing import Any
+
+from hacluster_node import Failure, Json, execute
 
 CACHE = Path("/var/cache/hacluster-data")
 COMPLETE = "complete"
@@ -25,10 +28,6 @@ LOCK_SECONDS = 3600
 # restic's exit status for a snapshot that lacks files.
 INCOMPLETE = 3
 ALWAYS_KEPT = 3
-
-
-class Failure(Exception):
-    """An error that is reported without a traceback."""
 
 
 class IncompleteSnapshot(Failure):
@@ -43,7 +42,7 @@ class Snapshot:
     is_complete: bool
 
     @classmethod
-    def parse(cls, record: dict[str, Any]) -> "Snapshot":
+    def parse(cls, record: Json) -> "Snapshot":
         taken_at = datetime.fromisoformat(re.sub(r"\.\d+", "", record["time"]))
         is_complete = COMPLETE in (record.get("tags") or [])
         return cls(record["short_id"], record["hostname"], int(taken_at.timestamp()), is_complete)
@@ -59,7 +58,7 @@ def in_memory_file(text: str) -> Iterator[int]:
 
 
 class Repository:
-    def __init__(self, settings: dict[str, Any]) -> None:
+    def __init__(self, settings: Json) -> None:
         self.settings = settings
 
     def ssh_key(self) -> Path:
@@ -83,18 +82,10 @@ class Repository:
         with contextlib.ExitStack() as stack:
             descriptors = [stack.enter_context(in_memory_file(text)) for text in texts]
             url, cipher, credentials = (f"/proc/self/fd/{descriptor}" for descriptor in descriptors)
+            restic = ["restic", f"--repository-file={url}", f"--password-file={cipher}", *self.options()]
+            env = {"PATH": os.defpath, "AWS_SHARED_CREDENTIALS_FILE": credentials, "TMPDIR": "/var/tmp"}
             try:
-                result = subprocess.run(
-                    ["restic", f"--repository-file={url}", f"--password-file={cipher}", *self.options(), *arguments],
-                    env={"PATH": os.defpath, "AWS_SHARED_CREDENTIALS_FILE": credentials, "TMPDIR": "/var/tmp"},
-                    stdin=subprocess.DEVNULL,
-                    stdout=stdout,
-                    stderr=subprocess.PIPE,
-                    pass_fds=descriptors,
-                    timeout=timeout,
-                    text=True,
-                    errors="replace",
-                )
+                result = execute(*restic, *arguments, env=env, stdout=stdout, pass_fds=descriptors, timeout=timeout)
             except subprocess.TimeoutExpired as expired:
                 last_line = (expired.stderr or b"").decode(errors="replace").strip().rpartition("\n")[2]
                 raise Failure(f"the repository did not respond within {timeout} s. {last_line}".strip()) from None

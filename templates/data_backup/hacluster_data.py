@@ -5,23 +5,24 @@ The state file has the key `paths` once this node is known to continue the store
 so the guard then queries the repository. The key `restoring` exists from the first change of a restore to its last.
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import contextlib
-import fcntl
 import json
 import os
 import re
 import shutil
 import subprocess
 import sys
-import tempfile
 import time
-from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from data_paths import WORK_PREFIX, clear, has_data, move_contents, remove, work_path
-from data_repository import CACHE, QUERY_SECONDS, Failure, IncompleteSnapshot, Repository, Snapshot
+from data_repository import CACHE, QUERY_SECONDS, IncompleteSnapshot, Repository, Snapshot
+
+from hacluster_node import Failure, Json, Result, execute, exit_on, file_lock, read_object, write_durably
 
 CONFIG = Path("/etc/hacluster/data")
 STATE = Path("/var/lib/hacluster-data")
@@ -39,18 +40,7 @@ SPARE_BYTES = 1 << 30
 DAY = 86400
 
 
-def run(*command: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        command,
-        env=os.environ | environment,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        errors="replace",
-    )
-
-
-def checked(result: subprocess.CompletedProcess[str]) -> str:
+def checked(result: Result) -> str:
     if result.returncode:
         output = (result.stdout + result.stderr).strip().splitlines()[-8:]
         raise Failure("\n".join(output) or f"`{result.args[-1]}` exited with {result.returncode}")
@@ -58,7 +48,7 @@ def checked(result: subprocess.CompletedProcess[str]) -> str:
 
 
 def unit_property(unit: str, name: str) -> str:
-    return run("systemctl", "show", "--value", f"--property={name}", unit).stdout.strip()
+    return execute("systemctl", "show", "--value", f"--property={name}", unit).stdout.strip()
 
 
 def format_time(seconds: float) -> str:
@@ -67,16 +57,17 @@ def format_time(seconds: float) -> str:
 
 def is_overdue(last_run: float, schedule: str) -> bool:
     """Returns whether the first scheduled run after `last_run` is more than a day late."""
-    output = run("systemd-analyze", "calendar", f"--base-time=@{int(last_run)}", schedule, LC_ALL="C").stdout
+    command = ["systemd-analyze", "calendar", f"--base-time=@{int(last_run)}", schedule]
+    output = execute(*command, env=os.environ | {"LC_ALL": "C"}).stdout
     times = re.findall(r"(?:Next elapse|\(in UTC\)): \w+ (\d.*)", output)
-    return bool(times) and int(checked(run("date", "-d", times[-1], "+%s"))) + DAY < time.time()
+    return bool(times) and int(checked(execute("date", "-d", times[-1], "+%s"))) + DAY < time.time()
 
 
 class Store:
     """One store on this node. Each name in COMMANDS is a method."""
 
     def __init__(self, settings_file: Path) -> None:
-        self.settings: dict[str, Any] = json.loads(settings_file.read_bytes())
+        self.settings = read_object(settings_file)
         self.name: str = self.settings["name"]
         self.node: str = self.settings["node"]
         self.repository = Repository(self.settings["repository"])
@@ -87,33 +78,26 @@ class Store:
 
     # The state on this node.
 
-    def state(self) -> dict[str, Any]:
-        state: dict[str, Any] = json.loads(self.state_file.read_text() or "{}") if self.state_file.exists() else {}
+    def state(self) -> Json:
+        state: Json = json.loads(self.state_file.read_text() or "{}") if self.state_file.exists() else {}
         return state
 
     def record(self, **changes: Any) -> None:
         """Updates the state durably. A value of None removes its key."""
-        with self.lock("state"), tempfile.NamedTemporaryFile("w", dir=STATE, delete=False) as file:
-            json.dump({key: value for key, value in (self.state() | changes).items() if value is not None}, file)
-            file.flush()
-            os.fsync(file.fileno())
-            os.replace(file.name, self.state_file)
-        checked(run("sync", str(STATE)))
+        with self.lock("state"):
+            state = {key: value for key, value in (self.state() | changes).items() if value is not None}
+            write_durably(self.state_file, json.dumps(state))
 
     def record_paths(self, **changes: Any) -> None:
         """Records that this node has the store's current data, and the inode of each path that holds some."""
         inodes = {name: path.stat().st_ino for name, path in self.paths.items() if has_data(path)}
         self.record(paths=inodes, known_backup=None, **changes)
 
-    @contextlib.contextmanager
-    def lock(self, purpose: str = "operation") -> Iterator[None]:
-        RUNTIME.mkdir(exist_ok=True)
-        with open(RUNTIME / f"{self.name}.{purpose}.lock", "w") as file:
-            fcntl.flock(file, fcntl.LOCK_EX)
-            yield
+    def lock(self, purpose: str = "operation") -> contextlib.AbstractContextManager[None]:
+        return file_lock(RUNTIME / f"{self.name}.{purpose}.lock")
 
-    def run_hook(self, name: str, directory: Path | None = None) -> subprocess.CompletedProcess[str]:
-        return run("sh", "-ec", self.settings[name], DATA_DIR=str(directory or ""))
+    def run_hook(self, name: str, directory: Path | None = None) -> Result:
+        return execute("sh", "-ec", self.settings[name], env=os.environ | {"DATA_DIR": str(directory or "")})
 
     def fresh_directory(self, name: str) -> Path:
         remove(self.work / name)
@@ -182,7 +166,7 @@ class Store:
 
     def stop_units(self) -> None:
         units = [unit.replace("@.", "@*.") for unit in self.settings["units"]]
-        checked(run("systemctl", "stop", *(unit for unit in units if "*" in unit or self.is_loaded(unit))))
+        checked(execute("systemctl", "stop", *(unit for unit in units if "*" in unit or self.is_loaded(unit))))
 
     @staticmethod
     def is_loaded(unit: str) -> bool:
@@ -196,7 +180,7 @@ class Store:
         """Starts the units that a backup has stopped. systemd also runs this after a backup was killed."""
         stopped = RUNTIME / f"{self.name}.stopped"
         if stopped.exists():
-            checked(run("systemctl", "start", *stopped.read_text().split()))
+            checked(execute("systemctl", "start", *stopped.read_text().split()))
             stopped.unlink()
 
     def snapshot(self, sources: dict[str, Path], **options: int) -> str:
@@ -314,7 +298,7 @@ class Store:
             for name, source in self.sources_in(backup).items():
                 directory = self.staging_directory(name)
                 remove(directory)
-                checked(run("install", "-d", "-m", "0700", str(directory)))
+                checked(execute("install", "-d", "-m", "0700", str(directory)))
                 try:
                     staged[name] = str(self.repository.extract(backup, source, directory))
                     if self.settings["verify"]:
@@ -363,8 +347,8 @@ class Store:
     def start(self) -> None:
         """Starts the units that were running before the restore."""
         if units := self.state().get("units_to_start"):
-            run("systemctl", "reset-failed", *units)
-            checked(run("systemctl", "start", *units))
+            execute("systemctl", "reset-failed", *units)
+            checked(execute("systemctl", "start", *units))
         self.record(units_to_start=None)
 
     # Queries.
@@ -402,7 +386,7 @@ class Store:
                 self.require_no_backup()
         except Failure as failure:
             refusal = str(failure)
-        report: dict[str, Any] = {"refusal": refusal, "has_lost_backups": self.has_lost_backups()}
+        report: Json = {"refusal": refusal, "has_lost_backups": self.has_lost_backups()}
         for task, schedule in (("backup", self.settings["schedule"]), ("test", self.settings["test_schedule"])):
             unit, last = f"hacluster-data-{task}@{self.name}", state.get(f"last_{task}")
             timer = Path(f"/etc/systemd/system/{unit}.timer")
@@ -421,15 +405,13 @@ def main(arguments: list[str]) -> str | None:
         return f"usage: hacluster-data {'|'.join(COMMANDS)} STORE"
     os.umask(0o077)
     os.chdir("/")
-    try:
+    with exit_on(Failure, OSError):
         if arguments[0] == "init":
             Store(Path(arguments[1])).repository.open_or_create()
         elif (settings_file := CONFIG / f"{arguments[1]}.json").exists():
             getattr(Store(settings_file), arguments[0].replace("-", "_"))(*arguments[2:])
         else:
             return f"the backups of {arguments[1]} are not set up on this node; run `hacluster apply`"
-    except (Failure, OSError) as failure:
-        return str(failure)
     return None
 
 

@@ -7,22 +7,23 @@ fenced region has one that leads nowhere, so it is read-only and Patroni cannot 
 A standby region stores the highest epoch of the others in `promotion.highest_seen_epoch`.
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import base64
 import contextlib
 import http.client
 import json
 import signal
-import ssl
 import subprocess
 import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
-Json = dict[str, Any]
+from hacluster_node import Failure, Json, attempts, execute, exit_on, http_request, mutual_tls, read_object
 
+TLS = "/etc/patroni/tls"
 LOCAL = "127.0.0.1"
 NO_UPSTREAM = {"host": LOCAL, "port": 1}
 # The exit status with which `may-promote` refuses. A crash must not prevent a failover.
@@ -33,11 +34,7 @@ PEER_SECONDS = 2
 CHANGE_SECONDS = 240
 
 
-class RegionError(Exception):
-    pass
-
-
-ERRORS = (RegionError, OSError, ValueError, http.client.HTTPException, subprocess.SubprocessError)
+ERRORS = (Failure, OSError, ValueError, http.client.HTTPException, subprocess.SubprocessError)
 
 
 def epoch(config: Json) -> int:
@@ -50,15 +47,14 @@ def is_following(config: Json) -> bool:
 
 
 def wait_until(condition: Callable[[], object], failure: str, seconds: int = CHANGE_SECONDS) -> None:
-    deadline, cause = time.monotonic() + seconds, ""
-    while time.monotonic() < deadline:
+    cause = ""
+    for _ in attempts(seconds, 0.3):
         try:
             if condition():
                 return
         except ERRORS as error:
             cause = f": {error}"
-        time.sleep(0.3)
-    raise RegionError(f"{failure} within {seconds} s{cause}")
+    raise Failure(f"{failure} within {seconds} s{cause}")
 
 
 def is_sending_wal(postmaster: str) -> bool:
@@ -73,26 +69,18 @@ def is_sending_wal(postmaster: str) -> bool:
 
 class Region:
     def __init__(self) -> None:
-        self.settings: Json = json.loads(Path("/etc/patroni/region.json").read_text())
-        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        self.tls.load_verify_locations("/etc/patroni/tls/ca.crt")
-        self.tls.load_cert_chain("/etc/patroni/tls/patroni.crt", "/etc/patroni/tls/patroni.key")
+        self.settings = read_object("/etc/patroni/region.json")
+        self.tls = mutual_tls(f"{TLS}/ca.crt", f"{TLS}/patroni.crt", f"{TLS}/patroni.key", needs_root=True)
 
     def request(self, path: str, address: str = LOCAL, patch: Json | None = None) -> Json:
         timeout = 10 if address == LOCAL else PEER_SECONDS
-        link = http.client.HTTPSConnection(address, self.settings["rest_port"], timeout=timeout, context=self.tls)
-        try:
-            if patch is None:
-                link.request("GET", path)
-            else:
-                login = base64.b64encode(f"patroni:{self.settings['password']}".encode()).decode()
-                link.request("PATCH", path, json.dumps(patch), {"Authorization": f"Basic {login}"})
-            response = link.getresponse()
+        url = f"https://{address}:{self.settings['rest_port']}{path}"
+        login = base64.b64encode(f"patroni:{self.settings['password']}".encode()).decode()
+        method, headers = ("GET", {}) if patch is None else ("PATCH", {"Authorization": f"Basic {login}"})
+        with http_request(method, url, timeout, self.tls, patch, headers) as response:
             if response.status != http.HTTPStatus.OK:
-                raise RegionError(f"Patroni on {address} returned HTTP {response.status} for {path}")
+                raise Failure(f"Patroni on {address} returned HTTP {response.status} for {path}")
             return dict(json.load(response))
-        finally:
-            link.close()
 
     def configure(self, **patch: object) -> None:
         wait_until(lambda: self.request("/config", patch=patch), "cannot change Patroni's configuration", 20)
@@ -100,11 +88,9 @@ class Region:
     def run(self, program: str, *arguments: str) -> str:
         command = [f"{self.settings['bin']}/{program}", *arguments]
         environment = {"LC_ALL": "C", "PGCONNECT_TIMEOUT": "5", "PGOPTIONS": "-c statement_timeout=0"}
-        result = subprocess.run(
-            command, capture_output=True, text=True, check=False, cwd="/", env=environment, timeout=CHANGE_SECONDS
-        )
+        result = execute(*command, cwd="/", env=environment, timeout=CHANGE_SECONDS)
         if result.returncode:
-            raise RegionError(result.stderr.strip())
+            raise Failure(result.stderr.strip())
         return result.stdout.strip()
 
     def query(self, statement: str) -> str:
@@ -205,7 +191,7 @@ class Region:
             "PostgreSQL did not shut down cleanly",
         )
         # A client that lost the VIP while it was connecting keeps the postmaster alive for another minute.
-        with contextlib.suppress(RegionError):
+        with contextlib.suppress(Failure):
             self.run("pg_ctl", "stop", "-D", data, "-m", "immediate")
 
     def control_data(self, label: str) -> str:
@@ -287,7 +273,5 @@ def main(arguments: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    try:
+    with exit_on(*ERRORS):
         main(sys.argv[1:])
-    except ERRORS as failure:
-        sys.exit(str(failure))

@@ -5,22 +5,34 @@ The proxy reads only the copies in /run/hacluster-edge, which `prepare` makes fr
 A changed file therefore takes effect at a reload, and that reload fails unless the proxy then serves the change.
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import csv
 import hashlib
 import json
 import os
 import re
-import shutil
 import signal
 import socket
 import ssl
-import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+
+from hacluster_node import (
+    Failure,
+    Json,
+    accepts_connections,
+    attempts,
+    capture,
+    curl,
+    exit_on,
+    read_object,
+    send_haproxy_command,
+    write_durably,
+)
 
 CONFIG = Path("/etc/hacluster/edge")
 STATE = Path("/var/lib/hacluster-edge")
@@ -30,38 +42,15 @@ CURL_TIMED_OUT = 28
 # `apply` requests a new certificate if the renewal timer has left less validity than this.
 MIN_VALID_SECONDS = 86400
 
-Settings = dict[str, Any]
-
-
-class Failure(Exception):
-    """An error that is reported without a traceback."""
-
-
-def run(*command: str | Path) -> subprocess.CompletedProcess[str]:
-    """Runs a command, and captures stdout and stderr together."""
-    return subprocess.run(
-        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
-    )
-
-
-def curl(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return run("curl", "-qfsS", "--noproxy", "*", "-m", "3", *arguments)
+Settings = Json
 
 
 def read_settings(path: Path = CONFIG / "edge.json") -> Settings:
-    settings: Settings = json.loads(path.read_bytes())
-    return settings
+    return read_object(path)
 
 
 def install(path: Path, text: str, mode: int = 0o640) -> None:
-    """Replaces a file atomically. Traefik ignores the temporary file, because its name has no known extension."""
-    with tempfile.NamedTemporaryFile("w", dir=path.parent, delete=False) as file:
-        file.write(text)
-        file.flush()
-        os.fsync(file.fileno())
-    shutil.chown(file.name, group="edge")
-    os.chmod(file.name, mode)
-    os.replace(file.name, path)
+    write_durably(path, text, mode, group="edge")
 
 
 def first_certificate(pem: str) -> bytes:
@@ -88,10 +77,10 @@ def check_certificate(path: str | Path, *names: str) -> None:
         if error.reason == "KEY_VALUES_MISMATCH":
             raise Failure("the private key does not belong to the certificate") from None
         raise Failure("expected a certificate and its unencrypted private key in PEM format") from None
-    if run("openssl", "x509", "-noout", "-checkend", "0", "-in", path).returncode:
+    if capture("openssl", "x509", "-noout", "-checkend", "0", "-in", path).returncode:
         raise Failure("the certificate has expired")
     for name in names:
-        if "does match" not in run("openssl", "x509", "-noout", "-checkhost", name, "-in", path).stdout:
+        if "does match" not in capture("openssl", "x509", "-noout", "-checkhost", name, "-in", path).stdout:
             raise Failure(f"the certificate does not cover {name}")
 
 
@@ -99,11 +88,7 @@ def is_serving(route: Settings, upstream: str) -> bool:
     if route["health"]:
         return curl("-o", "/dev/null", "-H", f"Host: {route['names'][0]}", upstream + route["health"]).returncode == 0
     address, port = upstream.split(":")
-    try:
-        socket.create_connection((address, int(port)), 3).close()
-    except OSError:
-        return False
-    return True
+    return accepts_connections(address, int(port))
 
 
 def check_settings(path: str) -> None:
@@ -159,11 +144,7 @@ def query_traefik() -> Any:
 
 
 def query_haproxy() -> list[dict[str, str]]:
-    with socket.socket(socket.AF_UNIX) as connection:
-        connection.settimeout(3)
-        connection.connect("/run/edge/admin.sock")
-        connection.sendall(b"show stat\n")
-        return list(csv.DictReader(connection.makefile()))
+    return list(csv.DictReader(send_haproxy_command("/run/edge/admin.sock", "show stat", timeout=3).splitlines()))
 
 
 def traefik_differences(config: str, marker: str) -> list[str]:
@@ -204,11 +185,12 @@ def print_differences() -> None:
 
 
 def verify() -> None:
-    deadline = time.monotonic() + VERIFY_SECONDS
-    while found := differences():
-        if time.monotonic() > deadline or " rejects " in found[-1]:
-            raise Failure("\n".join(found))
-        time.sleep(0.2)
+    for _ in attempts(VERIFY_SECONDS, 0.2):
+        if not (found := differences()):
+            return
+        if " rejects " in found[-1]:
+            break
+    raise Failure("\n".join(found))
 
 
 def reload() -> None:
@@ -216,7 +198,7 @@ def reload() -> None:
     if settings["certificate"] == "provided":
         check_certificate(CONFIG / "provided.crt", *settings["names"])
     if settings["proxy"] == "haproxy":
-        result = run("haproxy", "-c", "-f", CONFIG / "haproxy.cfg")
+        result = capture("haproxy", "-c", "-f", CONFIG / "haproxy.cfg")
         if result.returncode:
             raise Failure(result.stdout)
     prepare()
@@ -228,7 +210,8 @@ def reload() -> None:
 def has_certificate(server: str, *names: str) -> None:
     if json.loads((STATE / "issued.json").read_bytes()) != {"server": server, "names": list(names)}:
         raise Failure("the certificate has other names or another issuer")
-    if run("openssl", "x509", "-noout", "-checkend", str(MIN_VALID_SECONDS), "-in", STATE / "issued.crt").returncode:
+    path = STATE / "issued.crt"
+    if capture("openssl", "x509", "-noout", "-checkend", str(MIN_VALID_SECONDS), "-in", path).returncode:
         raise Failure("the certificate expires within a day")
 
 
@@ -245,14 +228,14 @@ def renew() -> None:
     command = ["certbot", "certonly", "--non-interactive", "--agree-tos", "--keep-until-expiring"]
     command += ["--renew-with-new-domains", f"--cert-name={name}", f"--server={acme['server']}"]
     command += [f"--config-dir={directory}", f"--work-dir={directory}/work", f"--logs-dir={directory}/logs"]
-    result = run(*command, "--max-log-backups=10", f"--domains={','.join(settings['names'])}", *acme["options"])
+    result = capture(*command, "--max-log-backups=10", f"--domains={','.join(settings['names'])}", *acme["options"])
     if result.returncode:
         noise = ("Saving debug log", "Ask for help", "Hint:")
         lines = [line for line in result.stdout.splitlines() if line.strip() and not line.startswith(noise)]
         raise Failure("\n".join([*lines, f"no certificate was issued; the log is in {directory}/logs"]))
     chain, key = ((directory / "live" / name / file).read_text() for file in ("fullchain.pem", "privkey.pem"))
     install(STATE / "issued.pem", chain + key, 0o600)
-    if differences() and run("systemctl", "reload", "edge.service").returncode:
+    if differences() and capture("systemctl", "reload", "edge.service").returncode:
         raise Failure("the proxy did not load the new certificate; see `hacluster logs edge`")
     # keepalived prefers a node that has this file, so it is written after the proxy serves the certificate.
     install(STATE / "issued.crt", chain, 0o644)
@@ -275,7 +258,7 @@ def healthy_upstreams(settings: Settings) -> dict[str, list[str]]:
 def report() -> None:
     """Prints the state that `hacluster status` shows."""
     settings = read_settings(RUNTIME / "edge.json")
-    end = run("openssl", "x509", "-noout", "-enddate", "-in", RUNTIME / "tls.pem").stdout.strip().partition("=")[2]
+    end = capture("openssl", "x509", "-noout", "-enddate", "-in", RUNTIME / "tls.pem").stdout.strip().partition("=")[2]
     state = {
         "healthy_upstreams": healthy_upstreams(settings),
         "valid_days": int((ssl.cert_time_to_seconds(end) - time.time()) // 86400),
@@ -300,7 +283,5 @@ if __name__ == "__main__":
     if len(sys.argv) < 2 or sys.argv[1] not in COMMANDS:
         sys.exit(f"usage: hacluster-edge {'|'.join(COMMANDS)} [ARGUMENT...]")
     os.umask(0o022)
-    try:
+    with exit_on(Failure, OSError, json.JSONDecodeError):
         COMMANDS[sys.argv[1]](*sys.argv[2:])
-    except (Failure, OSError, json.JSONDecodeError) as failure:
-        sys.exit(str(failure))

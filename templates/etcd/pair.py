@@ -8,20 +8,22 @@ At most one server continues alone. Every write needs both members, and the lock
 it is taken in another, so the two members never both name their own server as the holder.
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import argparse
 import fcntl
 import json
 import os
-import ssl
 import subprocess
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, fields
-from http.client import HTTPException, HTTPSConnection
+from http.client import HTTPException
 from pathlib import Path
-from typing import Any
+
+from hacluster_node import Json, execute, http_request, mutual_tls
 
 PKI = "/etc/hacluster/pki"
 RUN = Path("/run/hacluster")
@@ -62,7 +64,7 @@ class Member:
 
 
 def run(*command: str) -> str:
-    result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    result = execute(*command, timeout=60)
     if result.returncode:
         raise RuntimeError(f"{' '.join(command)}: {result.stderr.strip()}")
     return result.stdout.strip()
@@ -75,17 +77,10 @@ def etcdctl(url: str, *arguments: str) -> str:
 def fetch(url: str) -> tuple[int, bytes] | None:
     """Returns the status and body of the response, or None if there is no response."""
     # The certificates are loaded for each request, because they can be renewed at any time.
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(f"{PKI}/ca.crt")
-    context.load_cert_chain(f"{PKI}/etcd.crt", f"{PKI}/etcd.key")
-    address, _, path = url.removeprefix("https://").partition("/")
-    try:
-        with closing(HTTPSConnection(address, timeout=REQUEST_SECONDS, context=context)) as connection:
-            connection.request("GET", f"/{path}")
-            response = connection.getresponse()
-            return response.status, response.read()
-    except (OSError, HTTPException):
-        return None
+    tls = mutual_tls(f"{PKI}/ca.crt", f"{PKI}/etcd.crt", f"{PKI}/etcd.key", needs_root=True)
+    with suppress(OSError, HTTPException), http_request("GET", url, REQUEST_SECONDS, tls) as response:
+        return response.status, response.read()
+    return None
 
 
 def has_quorum(client_url: str) -> bool:
@@ -93,7 +88,7 @@ def has_quorum(client_url: str) -> bool:
     return response is not None and response[0] == 200
 
 
-def patroni_status(url: str) -> dict[str, Any]:
+def patroni_status(url: str) -> Json:
     response = fetch(f"{url}/patroni")
     return dict(json.loads(response[1])) if response and response[0] == 200 else {}
 

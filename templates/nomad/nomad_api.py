@@ -1,25 +1,24 @@
 """Managed by hacluster. Requests to the HTTP API of the local Nomad agent."""
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
 import ssl
-import time
 from collections.abc import Callable
 from http.client import HTTPException, HTTPSConnection
 from pathlib import Path
 from typing import Any
 
-SETTINGS = json.loads(Path("/etc/hacluster/nomad.json").read_text())
+from hacluster_node import Failure as Failure
+from hacluster_node import Json as Json
+from hacluster_node import attempts, read_object
+
+SETTINGS = read_object("/etc/hacluster/nomad.json")
 DATA = Path("/var/lib/nomad")
 SECOND = 10**9
 CONNECTION = HTTPSConnection(
     "127.0.0.1", 4646, timeout=20, context=ssl.create_default_context(cafile="/etc/nomad.d/ca.crt")
 )
-
-Json = dict[str, Any]
-
-
-class Failure(Exception):
-    """An error that is reported without a traceback."""
 
 
 class RequestError(Failure):
@@ -60,14 +59,11 @@ def put(path: str, body: Json) -> Any:
 
 def wait_until(goal: str, seconds: float, is_reached: Callable[[], bool]) -> None:
     """Polls a condition. Failed requests are repeated, because an election interrupts the API."""
-    deadline = time.monotonic() + seconds
-    while True:
+    for _ in attempts(seconds, 1):
         cause = ""
         try:
             if is_reached():
                 return
         except RequestError as error:
             cause = f": {error}"
-        if time.monotonic() > deadline:
-            raise Failure(f"timed out after {seconds:.0f} s waiting for {goal}{cause}")
-        time.sleep(1)
+    raise Failure(f"timed out after {seconds:.0f} s waiting for {goal}{cause}")

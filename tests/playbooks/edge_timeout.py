@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parents[2] / "templates/edge"))
+sys.path[:0] = [str(Path(__file__).parents[2] / "templates" / name) for name in ("edge", "python")]
 edge = importlib.import_module("hacluster_edge")
 
 
