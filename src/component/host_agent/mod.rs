@@ -16,6 +16,7 @@ macro_rules! python_modules {
 pub(crate) use python_modules;
 
 const SHARED_MODULES: &[(&str, &str)] = &[
+    ("hacluster_node", include_str!("../../../templates/python/hacluster_node.py")),
     ("host_agent.process", include_str!("process.py")),
     ("host_agent.protocol", include_str!("protocol.py")),
 ];

@@ -10,7 +10,9 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import IO, Any
 
-Json = dict[str, Any]
+from hacluster_node import Failure, attempts
+from hacluster_node import Json as Json
+
 Progress = Callable[[str], None]
 
 POSTGRES = pwd.getpwnam("postgres")
@@ -19,7 +21,7 @@ _cancelled = threading.Event()
 _shielded = False
 
 
-class AgentError(Exception):
+class AgentError(Failure):
     """A failure whose message is shown to the operator."""
 
     def __init__(self, message: str, *hints: str) -> None:
@@ -65,12 +67,7 @@ def sleep(seconds: float) -> None:
 
 
 def wait_until(condition: Callable[[], bool], timeout: float, interval: float = 0.1) -> bool:
-    deadline = time.monotonic() + timeout
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        sleep(interval)
-    return True
+    return any(condition() for _ in attempts(timeout, interval, sleep))
 
 
 def execute(

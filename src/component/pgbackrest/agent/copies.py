@@ -9,6 +9,7 @@ import shutil
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from hacluster_node import sync_directory
 from host_agent.process import POSTGRES, AgentError, as_postgres
 
 from .instance import Instance
@@ -51,12 +52,6 @@ def make_directory(path: Path) -> None:
 def remove_tree(path: Path) -> None:
     if path.exists():
         shutil.rmtree(path)
-
-
-def sync_directory(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    os.fsync(descriptor)
-    os.close(descriptor)
 
 
 def list_slots(data: Path, prefix: str) -> list[str]:

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import yaml
 
+from hacluster_node import http_request, mutual_tls
 from host_agent.process import AgentError, Json, Progress, execute, sleep, wait_until
 
 CONFIG = "/etc/patroni/config.yml"
@@ -45,21 +46,17 @@ class Patroni:
 
     @cached_property
     def tls(self) -> ssl.SSLContext:
-        context = ssl.create_default_context(cafile=self.config["etcd3"]["cacert"])
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-        context.load_cert_chain(self.config["etcd3"]["cert"], self.config["etcd3"]["key"])
-        return context
+        etcd = self.config["etcd3"]
+        return mutual_tls(etcd["cacert"], etcd["cert"], etcd["key"])
 
     def _request(self, server: str, path: str, body: Json | None = None, token: str | None = None) -> Json:
         """Sends a POST if there is a body, and a GET otherwise. Every failure is an OSError."""
-        method, data = ("GET", None) if body is None else ("POST", json.dumps(body))
-        with contextlib.closing(http.client.HTTPSConnection(server, timeout=5, context=self.tls)) as connection:
-            try:
-                connection.request(method, path, data, {"Authorization": token} if token else {})
-                response = connection.getresponse()
+        method, headers = "GET" if body is None else "POST", {"Authorization": token} if token else {}
+        try:
+            with http_request(method, f"https://{server}{path}", 5, self.tls, body, headers) as response:
                 answer: Json = json.load(response)
-            except (http.client.HTTPException, ValueError) as error:
-                raise OSError(f"invalid response from {server}: {error}") from None
+        except (http.client.HTTPException, ValueError) as error:
+            raise OSError(f"invalid response from {server}: {error}") from None
         if response.status != http.client.OK:
             raise OSError(f"{server}: {answer.get('message', response.reason)}")
         return answer
