@@ -19,12 +19,23 @@ from http.client import HTTPConnection, HTTPResponse, HTTPSConnection
 from pathlib import Path
 from typing import Any
 
+# The statuses of `timeout` when the time expired, and when it had to kill the command and thereby itself.
+TIMED_OUT = (124, 137, -9)
+
 Json = dict[str, Any]
 Result = subprocess.CompletedProcess[str]
 
 
 class Failure(Exception):
     """An error that is reported without a traceback."""
+
+
+class CheckTimeoutError(Exception):
+    """A command had no result in time, so the state that it measures is unknown."""
+
+    def __init__(self, command: tuple[str, ...], seconds: int) -> None:
+        super().__init__(f"{' '.join(command)} timed out after {seconds} s")
+        self.seconds = seconds
 
 
 @contextmanager
@@ -45,6 +56,28 @@ def execute(*command: str | Path, **options: Any) -> Result:
 def capture(*command: str | Path) -> Result:
     """Like `execute`, but captures stdout and stderr together."""
     return execute(*command, stderr=subprocess.STDOUT)
+
+
+def output_of(*command: str, timeout: int = 20) -> str:
+    """Returns the standard output of a command, or an empty string if the command fails.
+
+    Raises CheckTimeoutError if the command hangs.
+    """
+    result = subprocess.run(["timeout", "-k", "2", str(timeout), *command], stdout=subprocess.PIPE, check=False)
+    if result.returncode in TIMED_OUT:
+        raise CheckTimeoutError(command, timeout)
+    return result.stdout.decode(errors="replace") if result.returncode == 0 else ""
+
+
+@contextmanager
+def check(name: str) -> Iterator[None]:
+    """Ends a collector's block at a command that times out, and prints the timeout in place of its metrics."""
+    try:
+        yield
+    except CheckTimeoutError as error:
+        print(error, file=sys.stderr)
+        collector, name = (json.dumps(text, ensure_ascii=False) for text in (Path(sys.argv[0]).stem, name))
+        print("hacluster_check_timeout_seconds{" + f"collector={collector},check={name}" + "}", float(error.seconds))
 
 
 def attempts(seconds: float, interval: float, sleep: Callable[[float], None] = time.sleep) -> Iterator[None]:

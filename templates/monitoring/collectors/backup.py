@@ -4,11 +4,15 @@
 STANZAS is a JSON object with the data directory of each stanza.
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
 import os
 from pathlib import Path
 
-from metrics import CheckTimeoutError, check, emit, output_of
+from metrics import emit
+
+from hacluster_node import CheckTimeoutError, check, output_of
 
 # The status codes of `pgbackrest info` for a readable stanza, with and without a backup.
 READABLE = (0, 2)

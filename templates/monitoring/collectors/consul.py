@@ -1,10 +1,14 @@
 #!/usr/bin/python3 -B
 """Managed by hacluster. Prints whether this Consul server can query each datacenter."""
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
 from pathlib import Path
 
-from metrics import check, emit, output_of
+from metrics import emit
+
+from hacluster_node import check, output_of
 
 servers = json.loads(Path("/etc/hacluster/consul.json").read_text())["servers"]
 for datacenter in sorted(set(servers.values())):

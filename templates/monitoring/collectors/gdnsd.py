@@ -1,9 +1,13 @@
 #!/usr/bin/python3 -B
 """Managed by hacluster. Prints the results of gdnsd's health checks."""
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
 
-from metrics import check, emit, output_of
+from metrics import emit
+
+from hacluster_node import check, output_of
 
 with check("gdnsd"):
     response = output_of("gdnsdctl", "-l", "states", timeout=5)

@@ -4,13 +4,17 @@
 NODE is the name of this node.
 """
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
 import os
 import re
 from datetime import datetime
 from typing import Any
 
-from metrics import CheckTimeoutError, check, emit, output_of
+from metrics import emit
+
+from hacluster_node import CheckTimeoutError, check, output_of
 
 Object = dict[str, Any]
 # The metrics port of the pods in each namespace, and the metrics to keep.

@@ -1,45 +1,15 @@
 """Managed by hacluster. Helpers for the collectors, which print metrics in Prometheus's text format."""
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
-import subprocess
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
 
-# The statuses of `timeout` when the time expired, and when it had to kill the command and thereby itself.
-TIMED_OUT = (124, 137, -9)
+from hacluster_node import CheckTimeoutError, check, output_of
 
-
-class CheckTimeoutError(Exception):
-    """A command had no result in time, so the state that it measures is unknown."""
-
-    def __init__(self, command: tuple[str, ...], seconds: int) -> None:
-        super().__init__(f"{' '.join(command)} timed out after {seconds} s")
-        self.seconds = seconds
+# Users' collectors import these names from this module.
+__all__ = ["CheckTimeoutError", "check", "emit", "output_of"]
 
 
 def emit(name: str, value: float, /, **labels: str) -> None:
     pairs = ",".join(f"{key}={json.dumps(text, ensure_ascii=False)}" for key, text in labels.items())
     print(name + "{" + pairs + "}", float(value))
-
-
-def output_of(*command: str, timeout: int = 20) -> str:
-    """Returns the standard output of a command, or an empty string if the command fails.
-
-    Raises CheckTimeoutError if the command hangs.
-    """
-    result = subprocess.run(["timeout", "-k", "2", str(timeout), *command], stdout=subprocess.PIPE, check=False)
-    if result.returncode in TIMED_OUT:
-        raise CheckTimeoutError(command, timeout)
-    return result.stdout.decode(errors="replace") if result.returncode == 0 else ""
-
-
-@contextmanager
-def check(name: str) -> Iterator[None]:
-    """Ends the block at a command that times out, and reports the timeout in place of the remaining metrics."""
-    try:
-        yield
-    except CheckTimeoutError as error:
-        print(error, file=sys.stderr)
-        emit("hacluster_check_timeout_seconds", error.seconds, collector=Path(sys.argv[0]).stem, check=name)

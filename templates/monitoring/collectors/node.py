@@ -1,12 +1,16 @@
 #!/usr/bin/python3 -B
 """Managed by hacluster. Prints the state of the file systems, and of the units and certificates in the ledger."""
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
 import re
 import ssl
 from pathlib import Path
 
-from metrics import check, emit, output_of
+from metrics import emit
+
+from hacluster_node import check, output_of
 
 LEDGER = Path("/var/lib/hacluster/ledger.json")
 K3S_CERTIFICATES = ["server/tls/serving-kube-apiserver.crt", "agent/client-kubelet.crt"]

@@ -1,11 +1,15 @@
 #!/usr/bin/python3 -B
 """Managed by hacluster. Prints the unreachable nodes of the overlay, and the expiry of the Tailscale key."""
 
+# {% include "python/embed_hacluster_node.j2" %}
+
 import json
 import shutil
 from datetime import datetime
 
-from metrics import check, emit, output_of
+from metrics import emit
+
+from hacluster_node import check, output_of
 
 with check("overlay peers"):
     for peer in output_of("/usr/local/sbin/hacluster-overlay", "unreachable").split():

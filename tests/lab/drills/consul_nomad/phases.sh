@@ -31,7 +31,8 @@ is_registered() {
 
 # collect NAME: runs a collector of [monitoring] on node1.
 collect() {
-    tar -C "$here/../../../../templates/monitoring" -c collectors | lab sh node1 "tar -x && python3 collectors/$1.py"
+    tar -C "$here/../../../../templates" -c monitoring/collectors python |
+        lab sh node1 "tar -x && PYTHONPATH=python python3 monitoring/collectors/$1.py"
 }
 
 prepare() {

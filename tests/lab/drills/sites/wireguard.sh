@@ -88,7 +88,7 @@ isolate_the_primary() {
     eventually write_row isolated
     prints 2 "cannot reach $primary through the overlay" hacluster status
     lab sh "$primary" 'mkdir -p collectors && tar -xC collectors && python3 collectors/overlay.py' \
-        < <(tar -cC "$here/../../../../templates/monitoring/collectors" .) | grep -c peer_unreachable | grep -x 2
+        < <(tar -cC "$here/../../../../templates/monitoring/collectors" . -C ../../python hacluster_node.py) | grep -c peer_unreachable | grep -x 2
     lab isolate off
     eventually has_row "$primary" isolated
     has_row "$primary" acknowledged
