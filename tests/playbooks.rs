@@ -23,6 +23,7 @@ mod hostile;
 mod cloudflare;
 mod k3s;
 mod keepalived;
+mod node_module;
 mod problems;
 mod proxies;
 mod pairs;
