@@ -22,6 +22,7 @@ mod patch;
 mod read;
 mod step_aliases;
 mod step_tables;
+mod unit_files;
 pub mod lint;
 pub mod resource;
 pub mod render;

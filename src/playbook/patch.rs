@@ -12,6 +12,7 @@ use super::model::{Body, Playbook, ReadBody, Step};
 use super::output::RawOutput;
 use super::read::{RawStep, read_step};
 use super::step_tables::{ComponentResources, deserialize_with_steps};
+use super::unit_files::add_file_steps;
 use crate::base::problem::{Problem, Problems};
 use crate::base::span::{Source, SourceLocation};
 use crate::inventory::alias::{Aliases, Scope, upgrade_playbook};
@@ -48,6 +49,8 @@ pub(super) fn is_patch(source: &Source) -> bool {
 pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<(), Problems> {
     let mut document = document(source, &["step", "replace", "output"])?;
     Problems::check(upgrade_playbook(document.get_mut(), source, Aliases::built_in()).errors)?;
+    add_file_steps(document.get_mut(), "step", source)?;
+    add_file_steps(document.get_mut(), "replace", source)?;
     let (document, resources) = deserialize_with_steps::<Document>(document, &["step", "replace"], source)?;
     let target = &document.patch.playbook;
     let Some(index) = playbooks.iter().position(|playbook| playbook.name == *target.get_ref()) else {

@@ -17,6 +17,7 @@ use super::monitoring::{Alert, Monitoring, Target};
 use super::output::RawOutput;
 use super::step_aliases;
 use super::step_tables::{ComponentResources, deserialize_with_steps};
+use super::unit_files::add_file_steps;
 use crate::base::problem::{Problem, Problems};
 use crate::base::shared::Shared;
 use crate::base::span::{Source, SourceLocation};
@@ -137,6 +138,11 @@ macro_rules! raw_step {
             after_all: Vec<Text>,
             limit: Option<ArcStr>,
             each: Option<Text>,
+            // `add_file_steps` has turned these two keys into steps.
+            #[serde(rename = "unit_file")]
+            _unit_file: Option<String>,
+            #[serde(rename = "schedule")]
+            _schedule: Option<String>,
             package: Option<PackageList>,
             sysctl: Option<BTreeMap<String, String>>,
             $($word: Option<Shared<$type>>,)*
@@ -181,6 +187,7 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
         return Err(problem.into());
     }
     let mut document = document(source, REPEATED_TABLES)?;
+    add_file_steps(document.get_mut(), "step", source)?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
     let (document, resources) = deserialize_with_steps::<Document>(document, &["step"], source)?;
     let (mut steps, mut problems) = (Vec::new(), Vec::new());
