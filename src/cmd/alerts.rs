@@ -11,7 +11,9 @@ use crate::cmd::runtime::block_on;
 use crate::component::alertmanager::facts::{AlertList, FiringAlert, ROLE, Silence, list_query};
 use crate::component::alertmanager::operations::MonitoringNodes;
 use crate::facts::Needs;
+use crate::inventory::Host;
 use crate::inventory::nearest;
+use crate::playbook::Playbook;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
@@ -83,19 +85,20 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &AlertsArgs) -> Result<Exit,
     }
 }
 
-fn on_monitoring_nodes(workspace: &Workspace, needs: &Needs) -> BTreeMap<String, Needs> {
-    let nodes = workspace.hosts.iter().filter(|host| host.has(ROLE));
+fn on_monitoring_nodes(hosts: &[Host], needs: &Needs) -> BTreeMap<String, Needs> {
+    let nodes = hosts.iter().filter(|host| host.has(ROLE));
     nodes.map(|host| (host.name.clone(), needs.clone())).collect()
 }
 
 async fn connect_nodes(ui: &Ui, workspace: &Workspace) -> Result<MonitoringNodes, Failure> {
-    let needs = on_monitoring_nodes(workspace, &Needs::default());
+    let needs = on_monitoring_nodes(&workspace.hosts, &Needs::default());
     let (reached, _) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     Ok(MonitoringNodes::new(&workspace.hosts, &reached.ok))
 }
 
 fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
-    let needs = on_monitoring_nodes(workspace, &Needs { queries: [list_query()].into(), ..Needs::default() });
+    let needs =
+        on_monitoring_nodes(&workspace.hosts, &Needs { queries: [list_query()].into(), ..Needs::default() });
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
         let names: Vec<&str> = needs.keys().map(String::as_str).collect();
@@ -165,7 +168,7 @@ async fn test(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
 
 async fn silence(ui: &Ui, workspace: &Workspace, args: &SilenceArgs) -> Result<Exit, Failure> {
     workspace.check_hosts(&args.node)?;
-    args.alert.iter().try_for_each(|name| check_alert_name(workspace, name))?;
+    args.alert.iter().try_for_each(|name| check_alert_name(&workspace.playbooks, name))?;
     let request = json!({
         "alertname": args.alert, "node": args.node, "minutes": args.minutes, "comment": args.comment,
         "created_by": std::env::var("USER").unwrap_or_else(|_| "hacluster".to_owned()),
@@ -179,8 +182,8 @@ async fn silence(ui: &Ui, workspace: &Workspace, args: &SilenceArgs) -> Result<E
     Ok(Exit::Clean)
 }
 
-fn check_alert_name(workspace: &Workspace, name: &str) -> Result<(), Failure> {
-    let alerts = workspace.playbooks.iter().flat_map(|playbook| &playbook.monitoring().alerts);
+fn check_alert_name(playbooks: &[Playbook], name: &str) -> Result<(), Failure> {
+    let alerts = playbooks.iter().flat_map(|playbook| &playbook.monitoring().alerts);
     let names = alerts.map(|alert| alert.name.get_ref().as_str());
     if names.clone().any(|known| known == name) {
         return Ok(());

@@ -12,6 +12,7 @@ use crate::component::k3s::kubeconfig::{PATH, for_remote_use};
 use crate::component::k3s::operations::kubectl;
 use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
+use crate::inventory::Inventory;
 use crate::plan::ObservedState;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
@@ -45,8 +46,12 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &KubeconfigArgs) -> Result<E
         return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable Kubernetes"));
     }
     let name = args.context.as_deref().unwrap_or(workspace.name());
-    let text =
-        build_kubeconfig(&workspace, &servers, name, &read_server_kubeconfigs(ui, &workspace, &servers)?)?;
+    let text = build_kubeconfig(
+        &workspace.inventory,
+        &servers,
+        name,
+        &read_server_kubeconfigs(ui, &workspace, &servers)?,
+    )?;
     if args.merge {
         let path = kubectl::default_kubeconfig_path();
         write_kubeconfig(ui, &path, &kubectl::merge_kubeconfig("kubectl", &path, &text)?)?;
@@ -81,7 +86,7 @@ fn read_server_kubeconfigs(
 /// Returns the kubeconfig for the control machine. It can be built from any K3s server's kubeconfig, because
 /// all servers share one CA.
 fn build_kubeconfig(
-    workspace: &Workspace,
+    inventory: &Inventory,
     servers: &[&Host],
     name: &str,
     observed: &ObservedState,
@@ -94,8 +99,8 @@ fn build_kubeconfig(
         let message = format!("no reachable K3s server has {PATH}");
         return Err(Failure::new(Reason::Usage, message).hint("run `hacluster apply` to install K3s"));
     };
-    let address = workspace.inventory.vip.kubernetes.unwrap_or(address);
-    let url = format!("https://{address}:{}", workspace.inventory.k3s.port);
+    let address = inventory.vip.kubernetes.unwrap_or(address);
+    let url = format!("https://{address}:{}", inventory.k3s.port);
     Ok(for_remote_use(&config, name, &url))
 }
 

@@ -11,6 +11,7 @@ use serde_json::json;
 use super::bundle::stream_sha256;
 use crate::base::plain_file::MAX_FILE_BYTES;
 use crate::base::problem::Problems;
+use crate::playbook::expand::Resource;
 use crate::playbook::resource::{Kind, PinnedFile, is_sha256};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
@@ -35,7 +36,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PinArgs) -> Result<Exit, Fa
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
     let mut lock = LockFile::read(&globals.file).map_err(Problems::from)?;
     let path = LockFile::path(&globals.file).display().to_string();
-    let files = unpinned_files(&workspace, args.arch.as_deref());
+    let files = unpinned_files(&workspace.resources, args.arch.as_deref());
     let mut found = Vec::new();
     for (url, file) in files {
         let source = if file.checksums.is_empty() { url } else { &file.checksums };
@@ -63,8 +64,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PinArgs) -> Result<Exit, Fa
 }
 
 /// Returns the declared files that have no checksum yet, by URL.
-fn unpinned_files<'a>(workspace: &'a Workspace, arch: Option<&str>) -> BTreeMap<&'a str, &'a PinnedFile> {
-    let downloads = workspace.resources.iter().filter_map(|resource| match &resource.kind {
+fn unpinned_files<'a>(resources: &'a [Resource], arch: Option<&str>) -> BTreeMap<&'a str, &'a PinnedFile> {
+    let downloads = resources.iter().filter_map(|resource| match &resource.kind {
         Kind::Download(download) => Some(download.unpinned_files()),
         _ => None,
     });

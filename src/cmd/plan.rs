@@ -69,7 +69,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     crate::workspace::overrides::check(&workspace)?;
     crate::workspace::version_pins::check_locked(&workspace)?;
     validate::warn(ui, &workspace)?;
-    validate::suggest_tuning(ui, &workspace);
+    validate::suggest_tuning(ui, &workspace.inventory);
     let reporter = Reporter::for_read_only(ui);
     let reading = block_on_this_thread(async {
         let names = snapshot::managed_host_names(&workspace);
@@ -92,7 +92,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     }
     let has_changes = reading.selected_changes().next().is_some();
     let changes = if args.detailed_exitcode && has_changes { Exit::Differs } else { Exit::Clean };
-    Ok(changes.max(reading.selection_exit(&workspace, &options.selection)))
+    Ok(changes.max(reading.selection_exit(&workspace.resources, &options.selection)))
 }
 
 fn requested_text(ui: &Ui, report: &PlanReport, args: &PlanArgs) -> String {

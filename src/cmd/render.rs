@@ -88,7 +88,7 @@ fn print_template(ui: &Ui, workspace: &Workspace, args: &RenderRequest<'_>) -> R
         referred.chain(of_components.iter().map(|(_, name)| name.as_str())).collect();
     let secrets = Arc::new(Secrets::generate(workspace.name(), now())?.with_generated(&secret_names));
     let renderer = workspace.renderer_with(Some(Arc::clone(&secrets)));
-    let found = resources_using_template(workspace, args);
+    let found = resources_using_template(&workspace.resources, args);
     if found.is_empty() {
         return Err(Failure::new(
             Reason::Usage,
@@ -110,9 +110,8 @@ fn print_template(ui: &Ui, workspace: &Workspace, args: &RenderRequest<'_>) -> R
 
 /// Returns the host's resources that use the template. If there are none, returns an arbitrary resource of
 /// the host, because rendering needs a resource as its context.
-fn resources_using_template<'w>(workspace: &'w Workspace, args: &RenderRequest<'_>) -> Vec<&'w Resource> {
-    let here =
-        || workspace.resources.iter().filter(|resource| resource.hosts.iter().any(|host| host == args.host));
+fn resources_using_template<'w>(resources: &'w [Resource], args: &RenderRequest<'_>) -> Vec<&'w Resource> {
+    let here = || resources.iter().filter(|resource| resource.hosts.iter().any(|host| host == args.host));
     let users: Vec<&Resource> =
         here().filter(|resource| resource.kind.manage().templates().contains(&args.template)).collect();
     if users.is_empty() { here().take(1).collect() } else { users }

@@ -52,7 +52,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;
     crate::workspace::overrides::check(&workspace)?;
     crate::workspace::version_pins::check_locked(&workspace)?;
-    guards::check_major_upgrade(&workspace)?;
+    guards::check_major_upgrade(&workspace.inventory)?;
     if !block_on(upgrade_data(ui, &workspace, args))?? {
         return Ok(Exit::Clean);
     }

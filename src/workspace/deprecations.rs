@@ -10,6 +10,7 @@ use toml::de::DeTable;
 use super::Workspace;
 use crate::base::problem::Problem;
 use crate::base::span::Source;
+use crate::inventory::Inventory;
 use crate::inventory::REMOVED_VARIABLES;
 use crate::inventory::alias::{
     Aliases, Upgrade, VariableUse, deprecation_message, find_variable_uses, upgrade_playbook,
@@ -55,8 +56,8 @@ pub(crate) fn print_for_files(ui: &Ui, workspace: &Workspace) {
 
 /// Prints the inventory's deprecation warnings after a failure. Translating an old inventory can disable a
 /// table, which may explain the error.
-pub(crate) fn print_on_error(ui: &Ui, workspace: &Workspace) {
-    for warning in workspace.inventory.deprecations() {
+pub(crate) fn print_on_error(ui: &Ui, inventory: &Inventory) {
+    for warning in inventory.deprecations() {
         print(ui, &warning.to_string());
     }
 }

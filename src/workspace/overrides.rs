@@ -42,7 +42,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
 /// file refers to it and the built-in playbook would install it, but no step installs it on that host.
 pub(crate) fn missing_files(workspace: &Workspace) -> Vec<Problem> {
     let originals = original_resources(workspace);
-    let dropped = dropped_files(workspace, &originals);
+    let dropped = dropped_files(&workspace.resources, &originals);
     if dropped.is_empty() {
         return Vec::new();
     }
@@ -63,7 +63,9 @@ pub(crate) fn missing_files(workspace: &Workspace) -> Vec<Problem> {
         }
         for (path, original) in dropped.iter().filter(|(path, _)| texts.iter().any(|text| needs(text, path)))
         {
-            problems.entry(*path).or_insert_with(|| missing_file_error(workspace, resource, path, original));
+            problems
+                .entry(*path)
+                .or_insert_with(|| missing_file_error(&workspace.playbooks, resource, path, original));
         }
     }
     problems.into_values().collect()
@@ -92,7 +94,7 @@ pub(crate) fn original_resources(workspace: &Workspace) -> Vec<Resource> {
 /// Returns, by host, the paths that the built-in playbooks would install and the user's versions do not. Each
 /// path is given with its built-in resource.
 fn dropped_files<'a>(
-    workspace: &Workspace,
+    resources: &[Resource],
     originals: &'a [Resource],
 ) -> BTreeMap<&'a str, BTreeMap<&'a str, &'a Resource>> {
     let mut dropped: BTreeMap<&str, BTreeMap<&str, &Resource>> = BTreeMap::new();
@@ -101,7 +103,7 @@ fn dropped_files<'a>(
         let Some(host) = original.host() else { continue };
         dropped.entry(host).or_default().extend(installed(original).into_iter().map(|path| (path, original)));
     }
-    for resource in &workspace.resources {
+    for resource in resources {
         let Some(paths) = resource.host().and_then(|host| dropped.get_mut(host)) else { continue };
         let installed = installed(resource);
         let is_asserted =
@@ -145,7 +147,7 @@ fn mentions(text: &str, path: &str) -> bool {
     })
 }
 
-fn missing_file_error(workspace: &Workspace, user: &Resource, path: &str, original: &Resource) -> Problem {
+fn missing_file_error(playbooks: &[Playbook], user: &Resource, path: &str, original: &Resource) -> Problem {
     let (playbook, step) = (&original.playbook, &original.step);
     let message = format!(
         "{} needs {path}, but no step installs it: this override omits step {step:?} of the built-in \
@@ -156,7 +158,7 @@ fn missing_file_error(workspace: &Workspace, user: &Resource, path: &str, origin
         "restore that step, or change the template that refers to the file; if you install the file in \
          another way, add a step with assert = {{ check = \"test -e {path}\", message = \"file is missing\" }}"
     );
-    let overriding = workspace.playbooks.iter().find(|one| one.name == *playbook);
+    let overriding = playbooks.iter().find(|one| one.name == *playbook);
     let names_step = |file: &&Arc<Source>| file.text.contains(step.as_str());
     let (source, span) = match overriding.map(|one| (one, one.patches.iter().find(names_step))) {
         Some((_, Some(file))) => {

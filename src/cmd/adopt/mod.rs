@@ -20,6 +20,7 @@ use crate::component::patroni::operations::existing_cluster::ExistingCluster;
 use crate::component::patroni::operations::standalone::server::StandaloneServer;
 use crate::facts::Facts;
 use crate::facts::services::postgres::PostgresServer;
+use crate::inventory::Inventory;
 use crate::plan::graph::Graph;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
@@ -172,7 +173,8 @@ async fn register_primary(
     config: &Value,
 ) -> Result<(), Failure> {
     let secrets = require_secrets(workspace)?;
-    let create_roles = adopt::create_roles_script(&server(workspace), &role_verifiers(secrets, roles)?);
+    let create_roles =
+        adopt::create_roles_script(&server(&workspace.inventory), &role_verifiers(secrets, roles)?);
     hosts.run(primary, create_roles.expose(), COMMAND_TIMEOUT).await?;
     let seed = adopt::seed_script(
         workspace.inventory.postgres.port,
@@ -221,8 +223,8 @@ fn store_superuser_password(workspace: &Workspace, password: &str) -> Result<(),
     Ok(kept.map_or(Ok(()), |kept| workspace.store.replace(&kept))?)
 }
 
-fn server(workspace: &Workspace) -> PostgresServer {
-    let postgres = &workspace.inventory.postgres;
+fn server(inventory: &Inventory) -> PostgresServer {
+    let postgres = &inventory.postgres;
     let psql = format!("/usr/lib/postgresql/{}/bin/psql", postgres.version);
     PostgresServer { psql, port: postgres.port.to_string() }
 }

@@ -10,6 +10,7 @@ use crate::base::shell::quote;
 use crate::cmd::hosts;
 use crate::cmd::hosts::args::TrustArgs;
 use crate::cmd::runtime::block_on;
+use crate::inventory::Host;
 use crate::inventory::product::proxmox::Guest;
 use crate::plan::{Selection, Selector, UnmatchedPattern, UnreachableKind};
 use crate::report::error::{Failure, Reason};
@@ -55,12 +56,9 @@ impl MissingGuests {
     }
 
     /// Selects the steps that create the guests, which are all steps on their hypervisors.
-    pub(crate) fn creation_steps(&self, workspace: &Workspace) -> Result<Selection, UnmatchedPattern> {
+    pub(crate) fn creation_steps(&self, hosts: &[Host]) -> Result<Selection, UnmatchedPattern> {
         let hypervisors: BTreeSet<_> = self.0.iter().map(|guest| guest.hypervisor.clone()).collect();
-        Selection::new(
-            Selector { on: hypervisors.into_iter().collect(), ..Selector::default() },
-            &workspace.hosts,
-        )
+        Selection::new(Selector { on: hypervisors.into_iter().collect(), ..Selector::default() }, hosts)
     }
 
     /// Trusts each guest's SSH host key, after comparing it with the public key that the hypervisor reads.

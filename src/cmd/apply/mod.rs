@@ -17,6 +17,7 @@ use crate::cmd::preflight::checks;
 use crate::cmd::runtime::block_on;
 use crate::exec::{Apply, EventSink, Provenance, RunSummary};
 use crate::plan::{SavedPlan, Selection};
+use crate::playbook::expand::Resource;
 use crate::report::component_progress::ComponentProgress;
 use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
@@ -61,7 +62,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     // Create missing guests first, because any other step may depend on them.
     let missing = if is_full_apply { block_on(MissingGuests::detect(&workspace))?? } else { None };
     if let Some(missing) = missing {
-        let options = options_with_selection(&options, missing.creation_steps(&workspace)?);
+        let options = options_with_selection(&options, missing.creation_steps(&workspace.hosts)?);
         let exit = block_on(plan_and_apply(ui, &mut workspace, args, options, None, confirm))??;
         if exit != Exit::Clean {
             return Ok(exit);
@@ -105,7 +106,7 @@ pub(super) async fn plan_and_apply(
     plan::show(ui, &PlanReportBuilder::new(workspace, &reading, ui.is_verbose()).report(start.elapsed()))?;
     ownership::check_no_conflicts(reading.selected_changes())?;
     checks::check_no_refusals(&reading.refusals)?;
-    let partial = reading.selection_exit(workspace, &options.selection);
+    let partial = reading.selection_exit(&workspace.resources, &options.selection);
     if reading.selected_changes().next().is_some() {
         confirm(&data_loss_warning(&ownership::describe_destroyed_data(reading.selected_changes())))?;
     } else {
@@ -116,13 +117,13 @@ pub(super) async fn plan_and_apply(
         ui.print(&format!("Recording the changed version pins on the nodes: {}\n", packages.join(", ")))?;
     }
     reporter.start_heartbeat();
-    let sink = progress_sink(ui, workspace, &reading, Arc::clone(&reporter));
+    let sink = progress_sink(ui, &workspace.resources, &reading, Arc::clone(&reporter));
     let apply = build_apply(workspace, reading, reached.ok, options.selection, args, Arc::clone(&sink));
     let summary = apply.run().await.map_err(Failure::from);
     sink.flush();
     reporter.finish();
     let mut summary = summary?;
-    likely_causes::append_likely_causes(workspace, &mut summary);
+    likely_causes::append_likely_causes(&workspace.playbooks, &mut summary);
     source_location::annotate_failed_steps(workspace, &mut summary);
     ui.json(&run_report::json(&summary))?;
     ui.print(&run_report::text(&summary, ui.paint()))?;
@@ -133,15 +134,14 @@ pub(super) async fn plan_and_apply(
 /// verbose or JSON.
 fn progress_sink(
     ui: &Ui,
-    workspace: &Workspace,
+    resources: &[Resource],
     snapshot: &PlanSnapshot,
     reporter: Arc<Reporter>,
 ) -> Arc<dyn EventSink> {
     if ui.is_verbose() || ui.is_json() {
         return reporter;
     }
-    let components =
-        workspace.resources.iter().map(|resource| (resource.id.clone(), resource.playbook.clone()));
+    let components = resources.iter().map(|resource| (resource.id.clone(), resource.playbook.clone()));
     let planned = snapshot.selected_changes().filter(|step| step.change.needs_work());
     Arc::new(ComponentProgress::new(
         reporter,

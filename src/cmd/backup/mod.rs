@@ -12,6 +12,7 @@ use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::listing::{self, Listing};
 use crate::component::pgbackrest::{DAMAGE_REMEDY, Dumps, FILES, cluster_zone};
 use crate::facts::{Fact, Needs};
+use crate::inventory::Host;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
@@ -22,7 +23,8 @@ use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
-    let (backups, dumps) = (hosts_with_role(&workspace, "backup"), hosts_with_role(&workspace, "dumps"));
+    let (backups, dumps) =
+        (hosts_with_role(&workspace.hosts, "backup"), hosts_with_role(&workspace.hosts, "dumps"));
     if dumps.is_empty() || matches!(command, BackupCommand::Now { .. } | BackupCommand::Expire) {
         require_backup_hosts(&workspace, globals)?;
     }
@@ -104,8 +106,8 @@ fn print_dumps(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, F
     Ok(if is_any_empty { Exit::Differs } else { Exit::Clean })
 }
 
-fn hosts_with_role<'w>(workspace: &'w Workspace, role: &str) -> Vec<&'w str> {
-    workspace.hosts.iter().filter(|host| host.has(role)).map(|host| host.name.as_str()).collect()
+fn hosts_with_role<'w>(hosts: &'w [Host], role: &str) -> Vec<&'w str> {
+    hosts.iter().filter(|host| host.has(role)).map(|host| host.name.as_str()).collect()
 }
 
 /// Returns the hosts with access to the backup repository, or an error if backups are not
@@ -114,7 +116,7 @@ pub(super) fn require_backup_hosts<'w>(
     workspace: &'w Workspace,
     globals: &Globals,
 ) -> Result<Vec<&'w str>, Failure> {
-    let names = hosts_with_role(workspace, "backup");
+    let names = hosts_with_role(&workspace.hosts, "backup");
     if names.is_empty() {
         let message = format!("PostgreSQL backups are not configured in {}", globals.file.display());
         return Err(Failure::new(Reason::Usage, message).hint("add a [backup] table to enable them"));

@@ -14,6 +14,7 @@ use crate::component::pgbackrest::{
     Instance, MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };
 use crate::exec::{Event, EventSink as _};
+use crate::inventory::Inventory;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
@@ -85,13 +86,13 @@ pub(crate) async fn run_backup(
     if !errors.is_empty() {
         return Err(Failure::new(Reason::Host, errors.join("\n")));
     }
-    require_all_stanzas(workspace, &stanzas, "back up")
+    require_all_stanzas(&workspace.inventory, &stanzas, "back up")
 }
 
 /// Fails unless some host has processed each instance's stanza. A host that is not responsible for
 /// a stanza skips it and succeeds.
-fn require_all_stanzas(workspace: &Workspace, processed: &[String], verb: &str) -> Result<(), Failure> {
-    let instances = Instance::all(&workspace.inventory);
+fn require_all_stanzas(inventory: &Inventory, processed: &[String], verb: &str) -> Result<(), Failure> {
+    let instances = Instance::all(inventory);
     let Some(skipped) = instances.iter().find(|instance| !processed.contains(&instance.stanza)) else {
         return Ok(());
     };
@@ -126,16 +127,16 @@ async fn run_maintenance(
         return Err(Failure::new(Reason::Unreachable, "the node that takes the backups is unreachable"));
     }
     // Without a repository host, each stanza is processed by its primary.
-    let is_primary_required = repository_host(workspace).is_none();
+    let is_primary_required = repository_host(&workspace.inventory).is_none();
     if is_primary_required && workspace.hosts.iter().any(|host| host.has("backup")) {
         let stanzas: Vec<String> = results.iter().map(|result| result.name.clone()).collect();
-        require_all_stanzas(workspace, &stanzas, &format!("{verb} the backups of"))?;
+        require_all_stanzas(&workspace.inventory, &stanzas, &format!("{verb} the backups of"))?;
     }
     Ok(results)
 }
 
 fn require_repository_host(workspace: &Workspace, reached: &connect::HostConnections) -> Result<(), Failure> {
-    match repository_host(workspace).filter(|host| !reached.contains_key(host)) {
+    match repository_host(&workspace.inventory).filter(|host| !reached.contains_key(host)) {
         Some(host) => Err(Failure::new(Reason::Unreachable, format!("backup host `{host}` is unreachable"))
             .hint(format!("check the connection with `hacluster ssh {host}`"))),
         None => Ok(()),

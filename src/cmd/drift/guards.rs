@@ -52,7 +52,7 @@ pub(crate) async fn observe(
 ) -> Result<ObservedState, Failure> {
     let mut first = needs(&workspace.resources);
     let built_in = BuiltInCommands::of(workspace);
-    let untrusted = custom_queries(workspace, &built_in);
+    let untrusted = custom_queries(&workspace.resources, &built_in);
     for (host, needs) in &mut first {
         needs.checks.clear();
         needs.queries.retain(|ask| trusted || !untrusted.contains(&ask.as_str()));
@@ -71,7 +71,7 @@ pub(crate) async fn observe(
         });
     }
     let mut observed = connect::observe(workspace, reached, &first, sink).await?;
-    let mut guards = guards(workspace, &built_in, trusted);
+    let mut guards = guards(&workspace.resources, &built_in, trusted);
     guards.retain(|host, _| observed.facts.get(host).is_some_and(|facts| trusted || facts.is_protected));
     let guard_results = probe_all(&reached.ok, &guards, sink).await;
     observed.unreachable.extend(guard_results.failed);
@@ -81,9 +81,9 @@ pub(crate) async fn observe(
 
 /// Returns the commands with which custom playbooks query running services. These commands are not trusted to
 /// be read-only, and in the sandbox they could not reach their service.
-fn custom_queries<'a>(workspace: &'a Workspace, built_in: &BuiltInCommands) -> BTreeSet<&'a str> {
+fn custom_queries<'a>(resources: &'a [Resource], built_in: &BuiltInCommands) -> BTreeSet<&'a str> {
     let mut queries = BTreeSet::new();
-    for resource in &workspace.resources {
+    for resource in resources {
         if let Kind::Unit(unit) = &resource.kind {
             let commands = unit.live.iter().map(|live| &*live.command);
             queries.extend(commands.filter(|command| !built_in.contains(resource, command)));
@@ -94,9 +94,9 @@ fn custom_queries<'a>(workspace: &'a Workspace, built_in: &BuiltInCommands) -> B
 
 /// Returns the sandboxed and unsandboxed guards of each node. A guard that opts out of the sandbox is
 /// skipped unless it is built-in or `trusted` is set.
-fn guards(workspace: &Workspace, built_in: &BuiltInCommands, trusted: bool) -> BTreeMap<String, Needs> {
+fn guards(resources: &[Resource], built_in: &BuiltInCommands, trusted: bool) -> BTreeMap<String, Needs> {
     let mut guards: BTreeMap<String, Needs> = BTreeMap::new();
-    for resource in &workspace.resources {
+    for resource in resources {
         let Some((text, confined)) = resource.kind.manage().guard() else { continue };
         let is_unsandboxed = trusted || (confined == Some(false) && built_in.contains(resource, text));
         for host in &resource.hosts {

@@ -233,7 +233,7 @@ pub(super) fn assess_drift(
         }
     }
     report.drift.extend(unmanaged_overrides(workspace, observed, selection));
-    report.pending.extend(interrupted_restarts(workspace, observed, selection));
+    report.pending.extend(interrupted_restarts(&workspace.resources, observed, selection));
     report.pending.extend(outdated_services(plan, observed));
     let is_complete = selection.is_everything() && report.unreachable.is_empty();
     let today = Date::at(observed.view.now);
@@ -275,7 +275,7 @@ fn unmanaged_overrides(
     observed: &ObservedState,
     selection: &Selection,
 ) -> Vec<DriftFinding> {
-    let found = ownership::unmanaged_overrides(workspace, observed).into_iter();
+    let found = ownership::unmanaged_overrides(&workspace.resources, observed).into_iter();
     let chosen = found.filter(|(index, host, _)| selection.covers(&workspace.resources[*index], host));
     let to_finding = |(index, host, path): (usize, String, String)| DriftFinding {
         id: workspace.resources[index].id.to_string(),
@@ -289,7 +289,7 @@ fn unmanaged_overrides(
 
 /// Returns the restarts and reloads that an interrupted apply left pending.
 fn interrupted_restarts(
-    workspace: &Workspace,
+    resources: &[Resource],
     observed: &ObservedState,
     selection: &Selection,
 ) -> Vec<DriftFinding> {
@@ -298,8 +298,7 @@ fn interrupted_restarts(
             Kind::Unit(other) => resource.host() == Some(host) && other.full_name() == unit,
             _ => false,
         };
-        selection.is_everything()
-            || workspace.resources.iter().filter(is_same_unit).any(|r| selection.covers(r, host))
+        selection.is_everything() || resources.iter().filter(is_same_unit).any(|r| selection.covers(r, host))
     };
     let of_host = |(host, facts): (&String, &crate::facts::Facts)| -> Vec<DriftFinding> {
         let to_finding = |(unit, action): (&String, &String)| DriftFinding {

@@ -6,6 +6,7 @@ use crate::cmd::drill::args::Fault;
 use crate::component::patroni::losses;
 use crate::component::patroni::operations::drill;
 use crate::inventory::Host;
+use crate::inventory::Inventory;
 use crate::plan::ObservedState;
 use crate::playbook::group::GroupId;
 use crate::report::error::{Failure, Reason};
@@ -60,7 +61,7 @@ impl<'w> DrillScenario<'w> {
             // Allow twice the downtime for a full disk, because PostgreSQL keeps running until it needs a
             // new WAL segment.
             Fault::FillDisk => Some(2 * worst),
-            _ => stays_writable(workspace, leader, &targets).then_some(worst),
+            _ => stays_writable(&workspace.inventory, leader, &targets).then_some(worst),
         };
         Ok(Self { workspace, fault, leader, targets, max_downtime, duration: 2 * worst, stagger })
     }
@@ -159,12 +160,12 @@ impl<'w> DrillScenario<'w> {
 }
 
 /// Returns whether the cluster accepts writes while the `targets` are down.
-fn stays_writable(workspace: &Workspace, leader: &Host, targets: &[&Host]) -> bool {
+fn stays_writable(inventory: &Inventory, leader: &Host, targets: &[&Host]) -> bool {
     let names: Vec<&str> = targets.iter().map(|host| host.name.as_str()).collect();
     let is_down = |host: &Host| names.contains(&host.name.as_str());
-    let has_primary = !is_down(leader) || losses::has_primary_without(&workspace.inventory, &names);
-    let is_restricted = losses::synchronous_restriction_without(&workspace.inventory, &names).is_some();
-    workspace.inventory.votes().survives(&names) && has_primary && !is_restricted
+    let has_primary = !is_down(leader) || losses::has_primary_without(inventory, &names);
+    let is_restricted = losses::synchronous_restriction_without(inventory, &names).is_some();
+    inventory.votes().survives(&names) && has_primary && !is_restricted
 }
 
 /// Returns the primary, or an error unless all members are healthy.
@@ -203,10 +204,10 @@ mod tests {
 
     /// Returns a cluster with node2 as the primary, in which the members in `unhealthy` are still
     /// starting.
-    fn observed(workspace: &Workspace, unhealthy: &[&str]) -> ObservedState {
+    fn observed(hosts: &[Host], unhealthy: &[&str]) -> ObservedState {
         let role = |host: &Host| if host.name == "node2" { "leader" } else { "replica" };
         let row = |host: &Host| json!({ "name": host.name, "role": role(host), "state": "running", "timeline": 1, "lag": 0 });
-        let cluster = json!({ "members": workspace.hosts.iter().map(row).collect::<Vec<_>>() });
+        let cluster = json!({ "members": hosts.iter().map(row).collect::<Vec<_>>() });
         let facts = |host: &Host| {
             let state = if unhealthy.contains(&host.name.as_str()) { "starting" } else { "running" };
             let member = json!({
@@ -223,7 +224,7 @@ mod tests {
             facts.services.patroni = Some(Fact::Present(fact));
             (host.name.clone(), facts)
         };
-        ObservedState::new(workspace.hosts.iter().map(facts).collect(), BTreeMap::new(), 1)
+        ObservedState::new(hosts.iter().map(facts).collect(), BTreeMap::new(), 1)
     }
 
     fn workspace(text: &str) -> Workspace {
@@ -238,7 +239,7 @@ mod tests {
     #[test]
     fn each_fault_targets_the_expected_hosts() {
         let workspace = workspace(LAB);
-        let observed = observed(&workspace, &[]);
+        let observed = observed(&workspace.hosts, &[]);
         let hit = |fault| {
             let scenario = DrillScenario::new(&workspace, &observed, fault).unwrap();
             (scenario.target_names().join(" "), scenario.max_downtime)
@@ -253,13 +254,15 @@ mod tests {
     fn a_drill_requires_a_healthy_cluster() {
         let workspace = workspace(LAB);
         let refused =
-            DrillScenario::new(&workspace, &observed(&workspace, &["node3"]), Fault::KillLeader).unwrap_err();
+            DrillScenario::new(&workspace, &observed(&workspace.hosts, &["node3"]), Fault::KillLeader)
+                .unwrap_err();
         assert_eq!(
             refused.message,
             "cannot start the drill: PostgreSQL on node3 is unhealthy; nothing was changed"
         );
         let refused =
-            DrillScenario::new(&workspace, &observed(&workspace, &["node2"]), Fault::KillLeader).unwrap_err();
+            DrillScenario::new(&workspace, &observed(&workspace.hosts, &["node2"]), Fault::KillLeader)
+                .unwrap_err();
         assert_eq!(refused.reason, Reason::Unsafe);
     }
 }

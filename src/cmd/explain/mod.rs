@@ -12,6 +12,7 @@ use super::html_file;
 use super::status::services;
 use crate::cmd::explain::args::{ExplainArgs, Topic};
 use crate::component::registry::sections::{self, outcomes_without};
+use crate::inventory::Host;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::faults::FaultsReport;
 use crate::report::host_loss::HostLossReport;
@@ -64,11 +65,11 @@ fn fault_tolerance(workspace: &Workspace) -> FaultsReport {
 
 /// Resolves the values of `--without`, each a node or a failure domain such as `site=fsn`, to nodes.
 fn resolve_lost_nodes<'a>(
-    workspace: &'a Workspace,
+    hosts: &'a [Host],
     faults: &'a FaultsReport,
     names: &[String],
 ) -> Result<Vec<&'a str>, Failure> {
-    let nodes = workspace.hosts.iter().map(|host| (host.name.clone(), vec![host.name.as_str()]));
+    let nodes = hosts.iter().map(|host| (host.name.clone(), vec![host.name.as_str()]));
     let domains = faults.domains.iter().map(|loss| &loss.domain);
     let domains = domains.map(|domain| (format!("{}={}", domain.kind, domain.name), domain.host_names()));
     let known: Vec<(String, Vec<&str>)> = nodes.chain(domains).collect();
@@ -99,7 +100,7 @@ fn explain_host_loss(
     faults: &FaultsReport,
     names: &[String],
 ) -> Result<Exit, Failure> {
-    let hosts = resolve_lost_nodes(workspace, faults, names)?;
+    let hosts = resolve_lost_nodes(&workspace.hosts, faults, names)?;
     let report = HostLossReport { faults, outcomes: outcomes_without(&workspace.inventory, &hosts), hosts };
     for line in report.json() {
         ui.json(&line)?;

@@ -24,6 +24,7 @@ use crate::cmd::failover::decision::FailoverPlan;
 use crate::cmd::failover::nodes::FailoverNodes;
 use crate::cmd::runtime::block_on;
 use crate::component::etcd::checks::is_pair;
+use crate::inventory::Inventory;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::connection::checkout::{self, UnlistedPolicy};
@@ -76,7 +77,7 @@ async fn fail_over(ui: &Ui, workspace: &Workspace, args: &FailoverArgs) -> Resul
     ui.json(&json!({
         "type": "failover", "primary": target, "etcd_rebuilt": plan.rebuilds_etcd, "powered_off": plan.lost,
     }))?;
-    let (seconds, next) = (started.elapsed().as_secs_f64(), next_steps(workspace, &plan));
+    let (seconds, next) = (started.elapsed().as_secs_f64(), next_steps(&workspace.inventory, &plan));
     Ok(ui.print_success(&format!("{target} is now the primary ({seconds:.0} s)\n{next}"))?)
 }
 
@@ -85,10 +86,10 @@ fn history_text(plan: &FailoverPlan<'_>) -> String {
     format!("failover {}{flag}{}", plan.target, plan.lost.join(","))
 }
 
-fn next_steps(workspace: &Workspace, plan: &FailoverPlan<'_>) -> String {
+fn next_steps(inventory: &Inventory, plan: &FailoverPlan<'_>) -> String {
     if !plan.rebuilds_etcd {
         String::new()
-    } else if is_pair(&workspace.inventory) {
+    } else if is_pair(inventory) {
         format!("The other server rejoins as a replica as soon as it can reach {}.\n", plan.target)
     } else if plan.lost.is_empty() {
         "Next: run `hacluster apply` to rejoin the other etcd members.\n".to_owned()

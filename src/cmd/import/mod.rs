@@ -90,7 +90,9 @@ async fn copy(
         return Ok(Exit::Clean);
     }
     let (verb, question, summary) = match method {
-        Method::Dump => ("dump", "Copy the database?", output::ready_message(session.workspace, &database)),
+        Method::Dump => {
+            ("dump", "Copy the database?", output::ready_message(&session.workspace.inventory, &database))
+        }
         Method::Replicate => (
             "replicate",
             "Create a publication and a replication slot on the source, and copy the database?",
@@ -127,7 +129,7 @@ async fn cut_over(
     database: &str,
     confirm: Option<&str>,
 ) -> Result<Exit, Failure> {
-    let (ui, summary) = (session.ui, output::ready_message(session.workspace, database));
+    let (ui, summary) = (session.ui, output::ready_message(&session.workspace.inventory, database));
     let source: String = session.agent.call("locate", json!({ "database": database })).await?;
     ui.print_success(&format!(
         "After the tables are compared, {source} will disconnect its clients and refuse new ones.\n"

@@ -5,11 +5,11 @@ use serde_json::json;
 use crate::component::postgres::operations::import::responses::{
     ImportAssessment, ImportOutcome, ImportStatus,
 };
+use crate::inventory::Inventory;
 use crate::report::error::Failure;
 use crate::report::size::format_bytes;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
-use crate::workspace::Workspace;
 
 pub(super) fn print_assessment(ui: &Ui, assessment: &ImportAssessment) -> Result<(), Failure> {
     if ui.is_json() {
@@ -58,9 +58,8 @@ pub(super) fn print_outcome(ui: &Ui, outcome: &ImportOutcome, summary: &str) -> 
 }
 
 /// Returns the message for a finished import, with the next step.
-pub(super) fn ready_message(workspace: &Workspace, database: &str) -> String {
-    let is_declared =
-        workspace.inventory.postgres.database.iter().any(|declared| *declared.name == *database);
+pub(super) fn ready_message(inventory: &Inventory, database: &str) -> String {
+    let is_declared = inventory.postgres.database.iter().any(|declared| *declared.name == *database);
     let next = if is_declared {
         "run `hacluster apply` to add the declared grants and extensions"
     } else {

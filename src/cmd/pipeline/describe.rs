@@ -44,7 +44,7 @@ impl<'a> PlanReportBuilder<'a> {
         let remarks = remarks
             .chain(describe_kept_orphans(&self.snapshot.plan))
             .chain(describe_foreign_hosts(self.workspace.name(), &self.snapshot.observed));
-        let overrides = ownership::unmanaged_overrides(self.workspace, &self.snapshot.observed)
+        let overrides = ownership::unmanaged_overrides(&self.workspace.resources, &self.snapshot.observed)
             .into_iter()
             .map(|(index, _, path)| {
                 format!(

@@ -5,14 +5,13 @@ use std::cmp::Reverse;
 
 use crate::exec::RunSummary;
 use crate::playbook::{Diagnosis, Playbook};
-use crate::workspace::Workspace;
 
 /// The maximum number of causes shown for one step.
 const MAX_CAUSES: usize = 2;
 
 /// Appends the likely causes to the error text of each failed step.
-pub(crate) fn append_likely_causes(workspace: &Workspace, summary: &mut RunSummary) {
-    let known: Vec<&Diagnosis> = workspace.playbooks.iter().flat_map(Playbook::diagnoses).collect();
+pub(crate) fn append_likely_causes(playbooks: &[Playbook], summary: &mut RunSummary) {
+    let known: Vec<&Diagnosis> = playbooks.iter().flat_map(Playbook::diagnoses).collect();
     for (_, why) in &mut summary.failed {
         for diagnosis in matching_causes(&known, why) {
             *why = format!("{}\nlikely cause: {}", why.trim_end(), diagnosis.cause);
@@ -43,7 +42,7 @@ mod tests {
         let annotate = |why: &str| {
             let failed = vec![("node1/unit:k3s.service".to_owned(), why.to_owned())];
             let mut summary = RunSummary { failed, ..RunSummary::default() };
-            append_likely_causes(&workspace, &mut summary);
+            append_likely_causes(&workspace.playbooks, &mut summary);
             summary.failed.remove(0).1
         };
         let log = "level=warning msg=\"etcd: No space left on device\"

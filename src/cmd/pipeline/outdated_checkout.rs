@@ -30,7 +30,7 @@ pub(super) async fn examine(
     };
     let mut findings =
         CheckoutFindings { warnings: commits.iter().map(warning).collect(), refusals: Vec::new() };
-    let nodes = unlisted_nodes::find(workspace, observed, probers).await;
+    let nodes = unlisted_nodes::find(&workspace.hosts, observed, probers).await;
     for node in nodes.iter().filter(|node| node.is_running && !node.is_in_inventory) {
         let text = format!("{}: {}", node.describe(workspace), node.advice());
         if commits.is_empty() {

@@ -127,15 +127,15 @@ pub(crate) fn check_no_conflicts<'a>(chosen: impl Iterator<Item = &'a Assessment
 /// Returns the unmanaged files that override a managed unit's configuration, each as the unit's
 /// resource index, the host and the path.
 pub(crate) fn unmanaged_overrides(
-    workspace: &Workspace,
+    resources: &[Resource],
     observed: &ObservedState,
 ) -> Vec<(usize, String, String)> {
     let is_orphaned = |host: &str, path: &str| {
-        let mut orphans = workspace.resources.iter().filter(|other| matches!(other.kind, Kind::Gone(_)));
+        let mut orphans = resources.iter().filter(|other| matches!(other.kind, Kind::Gone(_)));
         orphans.any(|orphan| orphan.host() == Some(host) && orphan.kind.manage().paths().contains(&path))
     };
     let mut found = Vec::new();
-    for (index, resource) in workspace.resources.iter().enumerate() {
+    for (index, resource) in resources.iter().enumerate() {
         let (Kind::Unit(unit), Some(host)) = (&resource.kind, resource.host()) else { continue };
         let units = observed.facts.get(host).map(|facts| &facts.units);
         let fact = units.and_then(|units| units.get(&unit.full_name())?.present());

@@ -9,6 +9,7 @@ use data_encoding::HEXLOWER;
 
 use super::snapshot::PlanSnapshot;
 use crate::base::plain_file;
+use crate::inventory::Inventory;
 use crate::plan::{ConfigParts, PlanInputs, PlanPermissions, SavedPlan, SavedPlanError};
 use crate::report::error::{Failure, Reason};
 use crate::report::problems::format_location;
@@ -66,7 +67,7 @@ pub(crate) fn check_inputs_unchanged(workspace: &Workspace, saved: &SavedPlan) -
     saved.check(plan_inputs(workspace, &parts)?).map_err(|stale| {
         let stale = match stale {
             SavedPlanError::Configuration(names) => {
-                SavedPlanError::Configuration(with_locations(workspace, &names))
+                SavedPlanError::Configuration(with_locations(&workspace.inventory, &names))
             }
             other => other,
         };
@@ -135,9 +136,8 @@ fn config_parts(workspace: &Workspace) -> ConfigParts {
 
 /// Lists the inputs that changed since the plan was saved. An input that is still in the inventory is shown
 /// with its location.
-fn with_locations(workspace: &Workspace, names: &[String]) -> Vec<String> {
-    let locate =
-        |name: &String| workspace.inventory.location_of(name).map(|location| format_location(&location));
+fn with_locations(inventory: &Inventory, names: &[String]) -> Vec<String> {
+    let locate = |name: &String| inventory.location_of(name).map(|location| format_location(&location));
     let name = |name: &String| match locate(name).filter(|_| !name.contains(' ')) {
         Some(location) => format!("{name} ({location})"),
         None => name.clone(),

@@ -13,6 +13,7 @@ use crate::component::postgres::systems::SystemCompatibility;
 use crate::exec::{EventSink, HostResults, now, probe_all};
 use crate::facts::{Fact, Needs};
 use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, PlanPermissions, Selection};
+use crate::playbook::expand::Resource;
 use crate::playbook::expand::needs;
 use crate::playbook::resource::Change;
 use crate::report::error::{Exit, Failure};
@@ -62,8 +63,8 @@ impl PlanSnapshot {
     }
 
     /// Returns `Exit::Unreachable` if a host that the selected steps involve is unreachable.
-    pub(crate) fn selection_exit(&self, workspace: &Workspace, selection: &Selection) -> Exit {
-        let is_concerned = |host: &String| selection.affects_host(host, &workspace.resources);
+    pub(crate) fn selection_exit(&self, resources: &[Resource], selection: &Selection) -> Exit {
+        let is_concerned = |host: &String| selection.affects_host(host, resources);
         if self.observed.unreachable.keys().any(is_concerned) { Exit::Unreachable } else { Exit::Clean }
     }
 }
@@ -92,7 +93,7 @@ pub(crate) async fn take_snapshot(
     for name in managed_host_names(workspace) {
         needs.entry(name.to_owned()).or_default();
     }
-    requirements::add_needs(workspace, &mut needs);
+    requirements::add_needs(&workspace.hosts, &mut needs);
     let mut observed = connect::observe(workspace, reached, &needs, sink).await?;
     drop(needs);
     connect::check_single_cluster(&observed)?;
@@ -165,7 +166,9 @@ async fn run_preflight_checks(
         reading.selected_changes(),
     ));
     reading.refusals.extend(probed.blockers);
-    reading.refusals.extend(requirements::lost_timescaledb_extension(workspace, &reading.observed));
+    reading
+        .refusals
+        .extend(requirements::lost_timescaledb_extension(&workspace.inventory, &reading.observed));
     reading.refusals.extend(requirements::major_version_mismatch(
         workspace,
         &reading.observed,

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::exec::{Event, EventSink, HostResults, probe_all};
 use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
+use crate::inventory::Inventory;
 use crate::inventory::{Host, VirtualRouter};
 use crate::plan::{Assessment, ObservedState};
 use crate::transport::Prober;
@@ -65,8 +66,8 @@ fn format_addresses(routers: &[VirtualRouter]) -> String {
     routers.iter().map(|router| router.address.to_string()).collect::<Vec<_>>().join(" and ")
 }
 
-fn keepalived_hosts(workspace: &Workspace) -> impl Iterator<Item = &Host> {
-    workspace.hosts.iter().filter(|host| host.has(KEEPALIVED_ROLE))
+fn keepalived_hosts(hosts: &[Host]) -> impl Iterator<Item = &Host> {
+    hosts.iter().filter(|host| host.has(KEEPALIVED_ROLE))
 }
 
 /// Returns the LAN probe for each keepalived host.
@@ -81,7 +82,7 @@ fn lan_probe_needs(
 ) -> BTreeMap<String, Needs> {
     let vips = routers.iter().map(|router| router.address);
     let addresses: Vec<String> = vips
-        .chain(keepalived_hosts(workspace).map(|host| host.address))
+        .chain(keepalived_hosts(&workspace.hosts).map(|host| host.address))
         .map(|address| address.to_string())
         .collect();
     let host_needs = |host: &Host| {
@@ -91,7 +92,7 @@ fn lan_probe_needs(
         let lan = Some(LanNeeds { interface, addresses: addresses.clone() });
         Some((host.name.clone(), Needs { lan, ..Needs::default() }))
     };
-    keepalived_hosts(workspace).filter_map(host_needs).collect()
+    keepalived_hosts(&workspace.hosts).filter_map(host_needs).collect()
 }
 
 fn assess_conflicts(
@@ -131,7 +132,7 @@ fn address_conflict(
 ) -> Option<String> {
     let address = router.address.to_string();
     let member_addresses: BTreeSet<String> =
-        keepalived_hosts(workspace).map(|host| host.address.to_string()).collect();
+        keepalived_hosts(&workspace.hosts).map(|host| host.address.to_string()).collect();
     let all = || scans.iter().flat_map(|(host, lan)| lan.owners.iter().map(move |row| (*host, row)));
     let member_macs: BTreeSet<&str> = all()
         .filter(|(_, (ip, _))| member_addresses.contains(ip))
@@ -141,7 +142,7 @@ fn address_conflict(
         || all().filter(|(_, (ip, mac))| *ip == address && !member_macs.contains(mac.as_str()));
     let (_, (_, mac)) = foreign_owners().next()?;
     let observers = format_hosts(foreign_owners().map(|(host, _)| host));
-    let (name, location) = (router.name, location_suffix(workspace, &router.path()));
+    let (name, location) = (router.name, location_suffix(&workspace.inventory, &router.path()));
     Some(format!(
         "VIP {address} is already in use by MAC {mac} (seen from {observers}): remove it from that machine \
          (find it with `ip neigh` or on the switch), or set `{name}` in [vip] to a free address{location}"
@@ -169,7 +170,7 @@ fn router_id_conflict(
         "database" => ("virtual_router_id", "vip.virtual_router_id".to_owned()),
         name => (name, router.path()),
     };
-    let location = location_suffix(workspace, &path);
+    let location = location_suffix(&workspace.inventory, &path);
     Some(format!(
         "VRRP router ID {id} is already in use by {address}, MAC {mac} (seen from {observers}): groups that share \
          an ID accept each other's advertisements; change `{setting}` in [vip] to get another ID (1 to 255){location}"
@@ -182,8 +183,8 @@ fn format_hosts<'h>(hosts: impl Iterator<Item = &'h str>) -> String {
 
 /// Returns the location of an inventory key as ` (cluster.toml:31)`, or an empty string if it has
 /// none.
-fn location_suffix(workspace: &Workspace, path: &str) -> String {
-    let span = workspace.inventory.location_of(path);
+fn location_suffix(inventory: &Inventory, path: &str) -> String {
+    let span = inventory.location_of(path);
     span.map(|location| format!(" ({})", crate::report::problems::format_location(&location)))
         .unwrap_or_default()
 }
@@ -200,9 +201,9 @@ mod tests {
         load_workspace(file)
     }
 
-    fn host_facts(workspace: &Workspace, name: &str, lan: Option<Fact<LanFact>>) -> (String, Facts) {
+    fn host_facts(hosts: &[Host], name: &str, lan: Option<Fact<LanFact>>) -> (String, Facts) {
         let mut facts = Facts { lan, ..Facts::default() };
-        let address = workspace.hosts.iter().find(|host| host.name == name).unwrap().address.to_string();
+        let address = hosts.iter().find(|host| host.name == name).unwrap().address.to_string();
         facts.identity.interfaces = vec![Interface { name: "eth7".into(), addresses: vec![address] }];
         (name.to_owned(), facts)
     }
@@ -222,7 +223,7 @@ mod tests {
         let workspace = lab_workspace(dir);
         let names = ["node1", "node2", "nas"].into_iter();
         let facts: BTreeMap<String, Facts> =
-            names.zip(scans).map(|(name, lan)| host_facts(&workspace, name, lan)).collect();
+            names.zip(scans).map(|(name, lan)| host_facts(&workspace.hosts, name, lan)).collect();
         assess_conflicts(&workspace, &workspace.virtual_routers(), &facts)
     }
 
@@ -278,8 +279,10 @@ mod tests {
     fn probe_uses_the_interface_that_would_hold_the_vip() {
         let dir = tempfile::tempdir().unwrap();
         let workspace = lab_workspace(&dir);
-        let facts =
-            BTreeMap::from([host_facts(&workspace, "node1", None), host_facts(&workspace, "nas", None)]);
+        let facts = BTreeMap::from([
+            host_facts(&workspace.hosts, "node1", None),
+            host_facts(&workspace.hosts, "nas", None),
+        ]);
         let observed = ObservedState::new(facts, BTreeMap::new(), 1);
         let probes = lan_probe_needs(&workspace, &observed, &workspace.virtual_routers());
         let lan = probes["node1"].lan.as_ref().unwrap();

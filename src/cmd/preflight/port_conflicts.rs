@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::facts::{Fact, Facts};
+use crate::inventory::Inventory;
 use crate::inventory::{Host, Port, ports};
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::Kind;
@@ -80,16 +81,16 @@ pub(crate) fn port_conflicts(
             host.name, port.number, port.service, owner.name, owner.pid
         ))
     };
-    required_ports(workspace, host, starts).iter().filter_map(describe).collect()
+    required_ports(&workspace.inventory, host, starts).iter().filter_map(describe).collect()
 }
 
 /// Returns the TCP ports that the playbooks in `starts` are about to open on the host.
-pub(crate) fn required_ports(workspace: &Workspace, host: &Host, starts: &BTreeSet<&str>) -> Vec<Port> {
+pub(crate) fn required_ports(inventory: &Inventory, host: &Host, starts: &BTreeSet<&str>) -> Vec<Port> {
     // The SSH port is skipped, because the current connection shows that the SSH server is listening on it.
     let is_about_to_open = |port: &Port| {
         port.protocol == "tcp" && port.number != host.ssh_port && starts.contains(playbook_for_role(port.on))
     };
-    ports(&workspace.inventory, host).into_iter().filter(is_about_to_open).collect()
+    ports(inventory, host).into_iter().filter(is_about_to_open).collect()
 }
 
 /// Returns the playbook whose unit opens the ports of `role`. For example, Patroni's unit starts PostgreSQL.

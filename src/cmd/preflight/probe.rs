@@ -10,6 +10,7 @@ use crate::exec::{HostResults, probe_all};
 use crate::facts::Needs;
 use crate::inventory::Host;
 use crate::plan::{Assessment, ObservedState};
+use crate::playbook::expand::Resource;
 use crate::playbook::resource::{Change, Kind, Sysctl};
 use crate::transport::Prober;
 use crate::workspace::Workspace;
@@ -41,7 +42,7 @@ pub(crate) async fn probe_hosts<'a>(
     chosen: impl Iterator<Item = &'a Assessment>,
     reached: &HostResults<Prober>,
 ) -> ProbeFindings {
-    let additions = additions_by_host(workspace, chosen);
+    let additions = additions_by_host(&workspace.resources, chosen);
     let data_dirs = |host: &str| data_dirs::new_data_dirs(workspace, observed, host);
     let host_needs = |host: &Host| {
         let (additions, mut needs) = (additions.get(&*host.name)?, Needs::default());
@@ -51,7 +52,9 @@ pub(crate) async fn probe_hosts<'a>(
         if !additions.sysctls.is_empty() {
             needs.queries.insert(sysctl_overrides::FILES_QUERY.to_owned());
         }
-        if !port_conflicts::required_ports(workspace, host, &additions.started_playbooks).is_empty() {
+        if !port_conflicts::required_ports(&workspace.inventory, host, &additions.started_playbooks)
+            .is_empty()
+        {
             needs.queries.insert(port_conflicts::LISTENERS_QUERY.to_owned());
         }
         if !additions.started_playbooks.is_empty() {
@@ -77,7 +80,7 @@ pub(crate) async fn probe_hosts<'a>(
 }
 
 fn additions_by_host<'a>(
-    workspace: &'a Workspace,
+    resources: &'a [Resource],
     chosen: impl Iterator<Item = &'a Assessment>,
 ) -> BTreeMap<&'a str, HostAdditions<'a>> {
     let mut additions: BTreeMap<&str, HostAdditions<'_>> = BTreeMap::new();
@@ -85,7 +88,7 @@ fn additions_by_host<'a>(
         match &assessment.kind {
             Kind::Unit(_) if assessment.change.new_value("state") == Some("active") => {
                 let on_host = additions.entry(&assessment.host).or_default();
-                on_host.started_playbooks.insert(&workspace.resources[assessment.index].playbook);
+                on_host.started_playbooks.insert(&resources[assessment.index].playbook);
             }
             Kind::Package(package) if matches!(assessment.change, Change::Create(_) | Change::Update(_)) => {
                 additions.entry(&assessment.host).or_default().packages.push(&package.name);

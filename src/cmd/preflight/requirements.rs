@@ -8,6 +8,7 @@ use crate::component::postgres::server_certificate::{self, ServerCertificate};
 use crate::facts::Needs;
 use crate::facts::services::patroni::PatroniFact;
 use crate::inventory::Host;
+use crate::inventory::Inventory;
 use crate::inventory::product::overlay::{JOINED_MARKER, Overlay};
 use crate::inventory::product::postgres::Watchdog;
 use crate::plan::ledger::Ledger;
@@ -25,8 +26,8 @@ pub(crate) fn unmet_requirements(workspace: &Workspace, observed: &ObservedState
 }
 
 /// Adds the facts that [`unusable_certificates`] reads.
-pub(crate) fn add_needs(workspace: &Workspace, needs: &mut BTreeMap<String, Needs>) {
-    for host in &workspace.hosts {
+pub(crate) fn add_needs(hosts: &[Host], needs: &mut BTreeMap<String, Needs>) {
+    for host in hosts {
         if let Some(needs) = needs.get_mut(&host.name) {
             server_certificate::add_needs(host, needs);
         }
@@ -82,7 +83,7 @@ pub(crate) fn major_version_mismatch<'a>(
 ///
 /// In the first release, `[timescaledb]` could install the extension in the cluster. That table now describes
 /// a separate server.
-pub(crate) fn lost_timescaledb_extension(workspace: &Workspace, observed: &ObservedState) -> Option<String> {
+pub(crate) fn lost_timescaledb_extension(inventory: &Inventory, observed: &ObservedState) -> Option<String> {
     let had_extension = |(_, ledger): (&str, Ledger)| {
         let has = |key: &str, value: &str| ledger.inventory.get(key).is_some_and(|stored| stored == value);
         has("timescaledb.enabled", "true") && has("timescaledb.mode", "\"cluster\"")
@@ -90,9 +91,8 @@ pub(crate) fn lost_timescaledb_extension(workspace: &Workspace, observed: &Obser
     // Only ledgers from the first release have the old `timescaledb` keys. Check the ledger headers first,
     // because that is much cheaper than parsing whole ledgers.
     let is_first_release = observed.ledger_heads().any(|(_, header)| header.version < 3);
-    let is_lost = is_first_release
-        && !workspace.inventory.postgres.timescaledb
-        && observed.ledgers().any(had_extension);
+    let is_lost =
+        is_first_release && !inventory.postgres.timescaledb && observed.ledgers().any(had_extension);
     is_lost.then(|| {
         "the cluster uses the TimescaleDB extension, but [timescaledb] now describes a separate server; \
          replace the table with `timescaledb = true` in [postgres]"
@@ -216,7 +216,7 @@ mod tests {
             let ledger = include_str!("../../../tests/compat/d008000/ledger.json").replace("separate", mode);
             let facts = Facts { ledger: Some(ledger), ..Facts::default() };
             let observed = ObservedState::new([("node1".to_owned(), facts)].into(), BTreeMap::new(), 1);
-            lost_timescaledb_extension(&load_workspace(file), &observed)
+            lost_timescaledb_extension(&load_workspace(file).inventory, &observed)
         };
         assert!(refusal("cluster", "").is_some());
         assert_eq!(refusal("cluster", "timescaledb = true"), None);

@@ -59,7 +59,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RehearseArgs) -> Result<Exi
         staging.start_from_pending()?;
     }
     let passphrase = if has_backup { Some(copy_backup(ui, globals, &real, &staging)?) } else { None };
-    sandbox.payload_host = text_setting(first, "backup.host").map(str::to_owned);
+    sandbox.payload_host = text_setting(&first.inventory, "backup.host").map(str::to_owned);
     staging::add_secrets([&applied, &pending], passphrase)?;
     let status = block_on(sandbox.run(staging.path(), &inner_command(globals, args.command, has_backup)))?;
     match status.map_err(local_error)?.code() {

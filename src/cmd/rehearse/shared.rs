@@ -1,5 +1,6 @@
 //! The file names and settings that both processes of a rehearsal use.
 
+use crate::inventory::Inventory;
 use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 
@@ -8,12 +9,12 @@ pub(super) const INVENTORY: &str = "rehearsal.toml";
 /// The inventory with the pending change, which exists only if there is such a change.
 pub(super) const PENDING_INVENTORY: &str = "pending.toml";
 
-pub(super) fn text_setting<'w>(workspace: &'w Workspace, path: &str) -> Option<&'w str> {
-    workspace.inventory.setting(path)?.as_str()
+pub(super) fn text_setting<'w>(inventory: &'w Inventory, path: &str) -> Option<&'w str> {
+    inventory.setting(path)?.as_str()
 }
 
 pub(super) fn passphrase_name(workspace: &Workspace) -> Option<&str> {
-    text_setting(workspace, "backup.cipher")?.strip_prefix("secret://")
+    text_setting(&workspace.inventory, "backup.cipher")?.strip_prefix("secret://")
 }
 
 pub(super) fn local_error(cause: impl std::fmt::Display) -> Failure {

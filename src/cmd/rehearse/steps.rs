@@ -62,8 +62,8 @@ impl Rehearsal<'_> {
     }
 
     async fn restore(&self) -> Result<bool, Failure> {
-        let [host, path] =
-            ["backup.host", "backup.path"].map(|key| text_setting(&self.workspace, key).unwrap_or_default());
+        let [host, path] = ["backup.host", "backup.path"]
+            .map(|key| text_setting(&self.workspace.inventory, key).unwrap_or_default());
         let name = self.workspace.name();
         let script = format!(
             "set -- {PAYLOAD_PATH} {} {name}\n{}",

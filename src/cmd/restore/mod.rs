@@ -35,8 +35,11 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
     require_backup_hosts(&workspace, globals)?;
     let instance = instance(&workspace, args)?;
-    let request =
-        args.to.as_ref().map(|target| Request::new(&workspace, target, args.timeline)).transpose()?;
+    let request = args
+        .to
+        .as_ref()
+        .map(|target| Request::new(&workspace.inventory, target, args.timeline))
+        .transpose()?;
     block_on(async {
         if !args.as_clone && !args.discard && args.component.is_none() {
             guards::require_primary_region(&workspace, "restore").await?;

@@ -106,7 +106,8 @@ pub(super) fn exit_and_text(ui: &Ui, status: &ClusterStatus, reached: Exit) -> (
 pub(super) fn group_needs(workspace: &Workspace) -> BTreeMap<String, Needs> {
     let group = |(host, all): (String, Needs)| {
         let mut needs = all.only_group_health();
-        packaged_services(workspace, &host).for_each(|server| server.kind.manage().add_needs(&mut needs));
+        packaged_services(&workspace.resources, &host)
+            .for_each(|server| server.kind.manage().add_needs(&mut needs));
         services::add_status_needs(workspace, &host, &mut needs, &|_| true);
         (host, needs)
     };
@@ -114,8 +115,8 @@ pub(super) fn group_needs(workspace: &Workspace) -> BTreeMap<String, Needs> {
 }
 
 /// Returns the resources on `host` that need a restart after their package is updated.
-fn packaged_services<'a>(workspace: &'a Workspace, host: &'a str) -> impl Iterator<Item = &'a Resource> {
-    let here = workspace.resources.iter().filter(move |resource| resource.host() == Some(host));
+fn packaged_services<'a>(resources: &'a [Resource], host: &'a str) -> impl Iterator<Item = &'a Resource> {
+    let here = resources.iter().filter(move |resource| resource.host() == Some(host));
     here.filter(|resource| !resource.kind.manage().packages().is_empty())
 }
 
@@ -138,7 +139,7 @@ fn restarts_after_updates(workspace: &Workspace, observed: &ObservedState) -> Ve
                 format!("{}: {}", parse_pending_action(configuration)?, parse_pending_reason(configuration)?),
             ))
         };
-        packaged_services(workspace, host).filter_map(pending_restart).collect::<Vec<_>>()
+        packaged_services(&workspace.resources, host).filter_map(pending_restart).collect::<Vec<_>>()
     };
     observed.facts.iter().flat_map(of_host).collect()
 }

@@ -47,8 +47,8 @@ fn unit_resources(workspace: &Workspace) -> impl Iterator<Item = (&Resource, &st
 }
 
 /// Returns each Kubernetes manifest, with its component and the nodes that can query it.
-fn manifests(workspace: &Workspace) -> impl Iterator<Item = (&str, &[String], &Manifest)> {
-    workspace.resources.iter().filter_map(|resource| {
+fn manifests(resources: &[Resource]) -> impl Iterator<Item = (&str, &[String], &Manifest)> {
+    resources.iter().filter_map(|resource| {
         let manifest = resource.kind.downcast::<Manifest>()?;
         Some((resource.playbook.as_str(), resource.hosts.as_slice(), manifest))
     })
@@ -56,7 +56,7 @@ fn manifests(workspace: &Workspace) -> impl Iterator<Item = (&str, &[String], &M
 
 /// Returns each component with the nodes that run it and the effect of losing one of those nodes.
 pub(crate) fn placements(workspace: &Workspace) -> Vec<ServicePlacement> {
-    let pods = manifests(workspace).map(|(component, ..)| (component, KUBERNETES));
+    let pods = manifests(&workspace.resources).map(|(component, ..)| (component, KUBERNETES));
     let mut placements = BTreeMap::<_, Vec<_>>::new();
     for (component, host) in units(workspace).map(|(component, host, _)| (component, host)).chain(pods) {
         let hosts = placements.entry(component).or_default();
@@ -92,7 +92,9 @@ pub(crate) fn add_status_needs(
         needs.units.insert(unit.full_name());
         needs.checks.extend(unit.healthy.clone().filter(|_| trusted(resource)));
     }
-    for (.., manifest) in manifests(workspace).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host)) {
+    for (.., manifest) in
+        manifests(&workspace.resources).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host))
+    {
         manifest.add_needs(needs);
     }
     let is_trusted =
@@ -117,7 +119,7 @@ pub(crate) fn services(workspace: &Workspace, observed: &ObservedState) -> Vec<S
         let (component, unit) = (component.to_owned(), manifest.name.clone());
         ServiceStatus { component, host: KUBERNETES.to_owned(), unit, health, state }
     };
-    units(workspace).map(service).chain(manifests(workspace).map(objects)).collect()
+    units(workspace).map(service).chain(manifests(&workspace.resources).map(objects)).collect()
 }
 
 fn unknown() -> (Health, String) {

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use crate::base::problem::{Problem, Problems};
 use crate::component::postgres::operations::tuning_report::untuned_hint;
+use crate::inventory::Inventory;
 use crate::inventory::Votes;
 use crate::report::error::{Exit, Failure};
 use crate::report::problems;
@@ -33,9 +34,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     problems.extend(version_pins::lock_problems(&workspace));
     problems.extend(workspace.warnings());
     problems.retain(|problem| !workspace.inventory.acknowledges(problem));
-    let warnings = Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &workspace))?;
+    let warnings =
+        Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &workspace.inventory))?;
     show_warnings(ui, &workspace, &warnings)?;
-    suggest_tuning(ui, &workspace);
+    suggest_tuning(ui, &workspace.inventory);
     let votes = workspace.inventory.votes();
     let (hosts, resources) = (workspace.hosts.len(), workspace.resources.len());
     ui.json(&json!({
@@ -66,8 +68,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
 }
 
 /// Prints a hint if the inventory leaves PostgreSQL untuned without choosing to.
-pub(super) fn suggest_tuning(ui: &Ui, workspace: &Workspace) {
-    if let Some(hint) = untuned_hint(&workspace.inventory) {
+pub(super) fn suggest_tuning(ui: &Ui, inventory: &Inventory) {
+    if let Some(hint) = untuned_hint(inventory) {
         ui.note(hint);
     }
 }

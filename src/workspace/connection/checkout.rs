@@ -72,7 +72,7 @@ pub(crate) async fn check(
         let advice = "so the inventory may be outdated; run `git pull`, or merge that commit";
         warn_once(ui, workspace, &format!("{commit}, {advice}"));
     }
-    let mut nodes = Box::pin(unlisted_nodes::find(workspace, &observed, &probers)).await;
+    let mut nodes = Box::pin(unlisted_nodes::find(&workspace.hosts, &observed, &probers)).await;
     nodes.retain(|node| !matches!(policy, UnlistedPolicy::Removing(name) if name == node.name));
     let refuses = |node: &UnlistedNode| match policy {
         UnlistedPolicy::Refuse => true,

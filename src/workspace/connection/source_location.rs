@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::inputs::referenced_inventory_keys;
 use crate::exec::RunSummary;
 use crate::inventory::Host;
+use crate::inventory::Inventory;
 use crate::inventory::product::proxmox::Guest;
 use crate::plan::{Unreachable, UnreachableKind};
 use crate::report::error::Failure;
@@ -20,7 +21,7 @@ pub(crate) fn annotate_unreachable(workspace: &Workspace, hosts: &mut BTreeMap<S
         for line in connection_lines(workspace, host, error.kind) {
             error.why = format!("{}\n{line}", error.why);
         }
-        if error.kind == UnreachableKind::Silent && is_managed_nas_guest(workspace, host) {
+        if error.kind == UnreachableKind::Silent && is_managed_nas_guest(&workspace.hosts, host) {
             error.why.push_str("\nthis node runs on TrueNAS; run `hacluster apply` to create or start it");
         }
         let is_container = Guest::all(&workspace.inventory).iter().any(|guest| *guest.node.name == **host);
@@ -31,9 +32,8 @@ pub(crate) fn annotate_unreachable(workspace: &Workspace, hosts: &mut BTreeMap<S
 }
 
 /// Returns whether `host` is the machine that hacluster creates on TrueNAS.
-fn is_managed_nas_guest(workspace: &Workspace, host: &str) -> bool {
-    workspace.hosts.iter().any(Host::is_truenas)
-        && workspace.hosts.iter().any(|known| known.is_nas && known.name == host)
+fn is_managed_nas_guest(hosts: &[Host], host: &str) -> bool {
+    hosts.iter().any(Host::is_truenas) && hosts.iter().any(|known| known.is_nas && known.name == host)
 }
 
 /// Returns the quoted inventory lines that are relevant to a connection failure of this kind.
@@ -77,8 +77,8 @@ pub(crate) fn add_connection_hints(
 }
 
 /// Adds the inventory line that sets `key` as a hint, if there is one.
-pub(crate) fn add_key_hint(workspace: &Workspace, failure: Failure, key: &str) -> Failure {
-    match workspace.inventory.written(key) {
+pub(crate) fn add_key_hint(inventory: &Inventory, failure: Failure, key: &str) -> Failure {
+    match inventory.written(key) {
         Some(location) => failure.hint(quote_location(&location)),
         None => failure,
     }

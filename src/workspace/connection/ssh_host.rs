@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::problem::Problem;
 use crate::facts::Facts;
 use crate::inventory::Host;
+use crate::inventory::Inventory;
 use crate::inventory::product::overlay::Overlay;
 use crate::workspace::Workspace;
 
@@ -12,7 +13,7 @@ use crate::workspace::Workspace;
 pub(crate) fn swapped_nodes(workspace: &Workspace, facts: &BTreeMap<String, Facts>) -> Vec<Problem> {
     let swapped = without_address(workspace, facts).filter_map(|(host, facts)| {
         let other = workspace.hosts.iter().find(|other| has_address(facts, other))?;
-        Some(problem(workspace, host, &format!("has the address of {}", other.name)))
+        Some(problem(&workspace.inventory, host, &format!("has the address of {}", other.name)))
     });
     swapped.collect()
 }
@@ -24,7 +25,9 @@ pub(crate) fn missing_addresses(workspace: &Workspace, facts: &BTreeMap<String, 
         return Vec::new();
     }
     without_address(workspace, facts)
-        .map(|(host, _)| problem(workspace, host, &format!("does not have the address {}", host.address)))
+        .map(|(host, _)| {
+            problem(&workspace.inventory, host, &format!("does not have the address {}", host.address))
+        })
         .collect()
 }
 
@@ -41,11 +44,11 @@ fn has_address(facts: &Facts, host: &Host) -> bool {
     facts.identity.interface_of(&host.address.to_string()).is_some()
 }
 
-fn problem(workspace: &Workspace, host: &Host, finding: &str) -> Problem {
+fn problem(inventory: &Inventory, host: &Host, finding: &str) -> Problem {
     let message = format!("the machine at {} should be {}, but {finding}", host.ssh_host, host.name);
     let help = format!(
         "correct `ssh_host` or `address`; to list the machine's addresses, run `ip address` after `hacluster ssh {}`",
         host.name
     );
-    workspace.inventory.problem("HAC-E194", &format!("{}.ssh_host", host.path), message).help(help)
+    inventory.problem("HAC-E194", &format!("{}.ssh_host", host.path), message).help(help)
 }

@@ -128,7 +128,7 @@ async fn load_keyring(
     let files = SshKeyFiles { is_explicit: paths.len() == 1, paths };
     let keyring = keys::load_keyring(&files, hop.agent.clone().filter(|_| ssh.agent)).await;
     let mut keyring =
-        keyring.map_err(|failure| source_location::add_key_hint(workspace, failure, "ssh.key"))?;
+        keyring.map_err(|failure| source_location::add_key_hint(&workspace.inventory, failure, "ssh.key"))?;
     keyring.locked.extend(public.iter().filter_map(|path| PublicKey::read_openssh_file(path).ok()));
     if credentials == Credentials::All {
         keyring.sudo_password = sudo_password::load(workspace)?;

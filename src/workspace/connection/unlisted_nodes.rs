@@ -72,11 +72,11 @@ struct AppliedNode {
 
 /// Returns the unlisted nodes, and tests from `probers` whether their members are running.
 pub(crate) async fn find(
-    workspace: &Workspace,
+    hosts: &[Host],
     observed: &ObservedState,
     probers: &BTreeMap<String, Prober>,
 ) -> Vec<UnlistedNode> {
-    let mut nodes = collect(&workspace.hosts, observed);
+    let mut nodes = collect(hosts, observed);
     let queries: BTreeSet<String> = nodes.iter().flat_map(UnlistedNode::connection_tests).collect();
     if queries.is_empty() {
         return nodes;

@@ -22,6 +22,7 @@ use survey::{Sighting, Survey};
 use crate::cmd::pipeline::snapshot;
 use crate::cmd::runtime::block_on;
 use crate::exec::now;
+use crate::inventory::Inventory;
 use crate::plan::ObservedState;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
@@ -44,7 +45,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exi
         let reached =
             connect::connect_probers(&workspace, &snapshot::managed_host_names(&workspace), &reporter)
                 .await?;
-        connect::observe(&workspace, &reached, &survey.needs(&workspace), &reporter).await
+        connect::observe(&workspace, &reached, &survey.needs(&workspace.hosts), &reporter).await
     });
     reporter.finish();
     let observed = observed??;
@@ -113,7 +114,7 @@ fn recover(
     let given: Vec<String> = workspace.inventory.secrets_given().into_iter().map(|one| one.name).collect();
     let used = survey.used_names();
     let mut outcomes = BTreeMap::new();
-    for name in required_names(workspace, &used, &given) {
+    for name in required_names(&workspace.inventory, &used, &given) {
         let is_in = |file: Option<&Secrets>| file.is_some_and(|file| file.get(&name).is_some());
         let sightings = if is_in(current) { Vec::new() } else { survey.sightings(&name, observed) };
         let unread = survey.unread_files(&name, observed);
@@ -138,11 +139,11 @@ fn recover(
     Ok(Recovery { secrets, outcomes })
 }
 
-fn required_names(workspace: &Workspace, used: &BTreeSet<String>, given: &[String]) -> BTreeSet<String> {
-    let of_components = workspace.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
+fn required_names(inventory: &Inventory, used: &BTreeSet<String>, given: &[String]) -> BTreeSet<String> {
+    let of_components = inventory.secrets_of_components().into_iter().map(|(_, name)| name);
     let names =
         used.iter().chain(given).cloned().chain(BUILTIN_SECRETS.map(str::to_owned)).chain(of_components);
-    names.filter(|name| external_secrets::source_of(&workspace.inventory, name).is_none()).collect()
+    names.filter(|name| external_secrets::source_of(inventory, name).is_none()).collect()
 }
 
 fn read_back(common: &Sighting, others: &[Sighting]) -> Outcome {

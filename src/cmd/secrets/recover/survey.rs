@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::extract::{candidates, placeholder};
 use crate::facts::{Fact, Facts, Needs};
+use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::playbook::expand::Resource;
 use crate::playbook::render::Renderer;
@@ -113,9 +114,9 @@ impl<'w> Survey<'w> {
         self.hashed.contains(name)
     }
 
-    pub(super) fn needs(&self, workspace: &Workspace) -> BTreeMap<String, Needs> {
+    pub(super) fn needs(&self, hosts: &[Host]) -> BTreeMap<String, Needs> {
         let mut needs: BTreeMap<String, Needs> =
-            workspace.hosts.iter().map(|host| (host.name.clone(), Needs::default())).collect();
+            hosts.iter().map(|host| (host.name.clone(), Needs::default())).collect();
         for location in &self.locations {
             needs.entry(location.host.to_owned()).or_default().contents.insert(location.path.to_owned());
         }

@@ -30,7 +30,7 @@ impl Cluster {
         std::fs::write(&file, edit(text + "\n[[postgres.user]]\nname = \"app\"\n")).unwrap();
         let cli = Cli::parse_from(["hacluster", "--file", file.to_str().unwrap(), "validate"]);
         let workspace = Workspace::load(&cli.globals, SecretsAccess::Skip).unwrap();
-        let names = required_names(&workspace, &Survey::new(&workspace).used_names(), &[]);
+        let names = required_names(&workspace.inventory, &Survey::new(&workspace).used_names(), &[]);
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let lost = change(Secrets::generate("cold", now()).unwrap().with_generated(&names));
         let renderer = workspace.renderer_with(Some(lost.clone().into()));

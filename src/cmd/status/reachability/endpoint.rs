@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use crate::facts::{Facts, Needs};
+use crate::inventory::Inventory;
 use crate::inventory::{AllowedClients, Host, Port, PortRule, Tables, VirtualRouter, ports};
 use crate::plan::ObservedState;
 use crate::workspace::Workspace;
@@ -95,7 +96,8 @@ pub(crate) fn endpoints<'a>(workspace: &'a Workspace, observed: &ObservedState) 
             let others = nodes[index + 1..].iter().chain(&nodes[..index]).map(|(other, _)| *other);
             let admitted = others.filter(|other| is_admitted(&workspace.inventory, rule, other, host));
             let sources: Vec<&Host> = admitted.take(SOURCES).collect();
-            let held = routers.iter().filter(is_held).filter(|router| is_behind_vip(workspace, rule, router));
+            let held =
+                routers.iter().filter(is_held).filter(|router| is_behind_vip(&workspace.hosts, rule, router));
             let shared = held.map(|router| (router.address, Some(router.name)));
             for (ip, vip) in [(host.address, None)].into_iter().chain(shared) {
                 let address = SocketAddrV4::new(ip, port.number);
@@ -106,7 +108,7 @@ pub(crate) fn endpoints<'a>(workspace: &'a Workspace, observed: &ObservedState) 
             }
         }
     }
-    endpoints.extend(ingress_endpoint(workspace, observed, &nodes));
+    endpoints.extend(ingress_endpoint(&workspace.inventory, observed, &nodes));
     endpoints
 }
 
@@ -115,11 +117,11 @@ pub(crate) fn endpoints<'a>(workspace: &'a Workspace, observed: &ObservedState) 
 /// Only nodes outside Kubernetes connect, because kube-proxy sends a Kubernetes node's own connections
 /// directly to the pods.
 fn ingress_endpoint<'a>(
-    workspace: &Workspace,
+    inventory: &Inventory,
     observed: &ObservedState,
     nodes: &[(&'a Host, &Facts)],
 ) -> Option<Endpoint<'a>> {
-    let vip = workspace.inventory.vip.ingress.filter(|_| workspace.inventory.ingress.enabled.on())?;
+    let vip = inventory.vip.ingress.filter(|_| inventory.ingress.enabled.on())?;
     let announcers: Vec<&String> = observed.view.services.kubernetes.announcers.iter().flatten().collect();
     let hosts = nodes.iter().map(|(host, _)| *host);
     let host = hosts.clone().find(|host| announcers == [&host.name])?;
@@ -158,9 +160,9 @@ fn is_admitted(tables: &Tables, rule: &PortRule, source: &Host, target: &Host) -
 
 /// Returns whether clients use a port through the VIP of `router`. That requires the service to run on every
 /// node that can hold the VIP.
-fn is_behind_vip(workspace: &Workspace, rule: &PortRule, router: &VirtualRouter) -> bool {
+fn is_behind_vip(hosts: &[Host], rule: &PortRule, router: &VirtualRouter) -> bool {
     let clients = if router.name == "database" { AllowedClients::Clients } else { AllowedClients::Operators };
-    let mut holders = workspace.hosts.iter().filter(|host| host.has("keepalived") && host.has(router.on));
+    let mut holders = hosts.iter().filter(|host| host.has("keepalived") && host.has(router.on));
     // Load balancers query Patroni's REST API at the address of each member.
     rule.name != "patroni" && rule.from.contains(&clients) && holders.all(|host| host.has(rule.on))
 }

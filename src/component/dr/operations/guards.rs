@@ -3,6 +3,7 @@
 use super::region::{Region, open_all, states};
 use crate::component::dr::facts::{Role, is_standby_region};
 use crate::component::dr::operations::decision::check_bootstrap;
+use crate::inventory::Inventory;
 use crate::inventory::product::dr::{is_initial_primary, other_regions, region_slot};
 use crate::plan::ObservedState;
 use crate::report::error::{Failure, Reason};
@@ -92,8 +93,8 @@ pub(crate) async fn require_primary_region(workspace: &Workspace, command: &str)
 }
 
 /// Fails if the cluster has other regions, which cannot stream across a major upgrade.
-pub(crate) fn check_major_upgrade(workspace: &Workspace) -> Result<(), Failure> {
-    if workspace.inventory.has_built_in("dr") {
+pub(crate) fn check_major_upgrade(inventory: &Inventory) -> Result<(), Failure> {
+    if inventory.has_built_in("dr") {
         return Err(Failure::new(Reason::Unsafe, "cannot upgrade a cluster that has other regions")
             .hint("destroy the standby regions, remove [dr], upgrade, and then add the regions again"));
     }

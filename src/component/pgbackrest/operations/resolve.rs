@@ -13,9 +13,9 @@ use crate::component::pgbackrest::{
     Catalog, History, Lsn, RecoveryPlan, RecoveryStop, Target, Unresolvable, cluster_zone, format_time,
 };
 use crate::exec::{Event, EventSink as _};
+use crate::inventory::Inventory;
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
-use crate::workspace::Workspace;
 use crate::workspace::connection::host_agent::HostAgent;
 
 /// The number of segments that one search request downloads.
@@ -48,12 +48,12 @@ pub(crate) struct Resolved {
 
 impl<'a> Request<'a> {
     pub(crate) fn new(
-        workspace: &Workspace,
+        inventory: &Inventory,
         target: &'a Target,
         timeline: Option<u32>,
     ) -> Result<Self, Failure> {
         let (usage, now) = (|message| Failure::new(Reason::Usage, message), Timestamp::now());
-        let zone = cluster_zone(workspace.inventory.cluster.timezone.as_deref());
+        let zone = cluster_zone(inventory.cluster.timezone.as_deref());
         let Target::Time(written) = target else {
             return Ok(Self { target, time: None, timeline, zone: zone.unwrap_or(TimeZone::UTC) });
         };

@@ -132,7 +132,7 @@ impl Switch {
         let stall = (3 * session.setting("loop_wait").as_secs() + 5).max(15);
         let fields = json!({ "timeline": timeline, "stall": stall });
         let primary = &session.members.states[self.member].host;
-        let backup_host = repository_host(session.workspace).unwrap_or_else(|| primary.clone());
+        let backup_host = repository_host(&session.workspace.inventory).unwrap_or_else(|| primary.clone());
         let script = format!(
             "systemd-run --quiet --wait --pipe --collect --uid=postgres -p Nice=10 /etc/pgbackrest/backup diff {}",
             quote(&session.instance.stanza)

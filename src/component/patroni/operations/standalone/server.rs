@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::SERVER_FUNCTIONS;
 use crate::base::shell::quote;
+use crate::inventory::Host;
 use crate::inventory::product::postgres::existing::is_configurable;
 use crate::report::error::{Failure, Reason};
 use crate::secrets::scram;
@@ -41,8 +42,8 @@ pub(crate) struct StandaloneServer {
     settings: Vec<String>,
 }
 
-fn members(workspace: &Workspace) -> impl Iterator<Item = &str> {
-    workspace.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str())
+fn members(hosts: &[Host]) -> impl Iterator<Item = &str> {
+    hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str())
 }
 
 impl StandaloneServer {
@@ -52,7 +53,7 @@ impl StandaloneServer {
         let script =
             format!("{SERVER_FUNCTIONS}find_server {port} || exit 0\nquery {sql} && list_extensions");
         let mut found: Option<Self> = None;
-        for host in members(workspace) {
+        for host in members(&workspace.hosts) {
             let output = hosts.run(host, &script, PROBE_TIMEOUT).await?;
             let Some((state, extensions)) = output.split_once('\n') else { continue };
             if let Some(first) = found {
@@ -136,7 +137,7 @@ impl StandaloneServer {
         workspace: &Workspace,
     ) -> Result<(), Failure> {
         let (script, mut fixes) = (self.replica_check_script(), Vec::new());
-        for host in members(workspace).filter(|host| *host != self.host) {
+        for host in members(&workspace.hosts).filter(|host| *host != self.host) {
             let output = hosts.run(host, &script, PROBE_TIMEOUT).await?;
             fixes.extend(output.lines().map(|fix| format!("{host}: {fix}")));
         }

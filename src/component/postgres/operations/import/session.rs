@@ -10,6 +10,7 @@ use super::worker_log::{LOG_COMMAND, last_worker_error};
 use crate::component::host_agent::{agent_command, python_modules};
 use crate::exec::{Operation, OperationOutcome, Provenance, listen_for_stop_signals, wait_for_signals};
 use crate::facts::Needs;
+use crate::inventory::Inventory;
 use crate::playbook::group::GroupId;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::task_progress::TaskProgress;
@@ -49,7 +50,7 @@ impl<'a> ImportSession<'a> {
                 "check the members with `hacluster status`, or create the cluster with `hacluster apply`",
             )
         })?;
-        let agent = start_agent(workspace, &reached.ok, &primary).await?;
+        let agent = start_agent(&workspace.inventory, &reached.ok, &primary).await?;
         Ok(Self { ui, workspace, agent, links: reached.ok })
     }
 
@@ -58,7 +59,7 @@ impl<'a> ImportSession<'a> {
         let mut members = BTreeMap::new();
         for name in self.workspace.hosts.iter().filter(|host| host.has("patroni")).map(|host| &host.name) {
             if self.links.contains_key(name) {
-                let mut agent = start_agent(self.workspace, &self.links, name).await?;
+                let mut agent = start_agent(&self.workspace.inventory, &self.links, name).await?;
                 members.insert(name.clone(), agent.call("describe_host", json!({})).await?);
             } else {
                 self.ui.note(&format!(
@@ -136,12 +137,12 @@ impl<'a> ImportSession<'a> {
 }
 
 async fn start_agent(
-    workspace: &Workspace,
+    inventory: &Inventory,
     links: &connect::HostConnections,
     host: &str,
 ) -> Result<HostAgent, Failure> {
     let unreachable = || Failure::new(Reason::Unreachable, format!("cannot import: {host} is unreachable"));
-    let postgres = &workspace.inventory.context()["postgres"];
+    let postgres = &inventory.context()["postgres"];
     let fields =
         json!({ "port": postgres["port"], "version": postgres["version"], "data": postgres["data"] });
     let script = format!(
