@@ -32,7 +32,20 @@ part_small() {
     contestant validate env HOME="$home" "$BINARY" validate -f "$largest"
     contestant validate-64-440 "$BINARY" validate -f "$OUT/work-64-440/cluster.toml"
     warm help validate validate-64-440
-    rounds "$ROUNDS" help validate validate-64-440
+    rounds "$ROUNDS" help validate
+    contestant validate-earlier "${HACLUSTER_BENCH_EARLIER:-}" validate -f "$OUT/work-64-440/earlier.toml"
+    grep -v acknowledged_warnings "$OUT/work-64-440/cluster.toml" >"$OUT/work-64-440/earlier.toml"
+    rounds "$ROUNDS" validate-64-440 ${HACLUSTER_BENCH_EARLIER:+validate-earlier}
+}
+
+# Measures the memory that validation needs if every host runs 50 applications.
+part_applications() {
+    local count
+    for count in 30 300; do
+        make_applications "$OUT/applications-$count" "$count" 50
+        measure "applications-$count" /usr/bin/time -f %M -o "$OUT/memory-applications-$count" \
+            "$BINARY" validate -f "$OUT/applications-$count/cluster.toml"
+    done
 }
 
 # Compares plan, drift-check and apply on converged hosts with the baseline probe.

@@ -10,6 +10,7 @@ report() {
     ! have stack || report_stack
     ! { have plan-64-44 || have plan-256-44; } || report_scale
     ! have help || report_small
+    ! have applications-300 || report_applications
     printf '\n| target | limit | found | |\n|---|---|---|---|\n'
     cat "$OUT/targets"
 }
@@ -110,4 +111,11 @@ report_small() {
     target '`--help`' 10 "$(awk -v t="$(median help)" 'BEGIN { print t * 1000 }')" 1 ' ms'
     target '`validate` of the largest inventory here' 30 "$(awk -v t="$(median validate)" 'BEGIN { print t * 1000 }')" 1 ' ms'
     printf '\n`validate` of 64 hosts × 440 steps: %s.\n' "$(cell validate-64-440)"
+    ! have validate-earlier || target '`validate` against the earlier release' 1.5 "$(ratio validate-64-440 validate-earlier)" 2 ' ×'
+}
+
+report_applications() {
+    target '`validate`, 30 hosts × 50 applications' 150 "$(megabytes applications-30)" 0 ' MB'
+    target '`validate`, 300 hosts × 50 applications' 1500 "$(megabytes applications-300)" 0 ' MB'
+    printf '\n`validate` of 50 applications: %s on 30 hosts, %s on 300.\n' "$(cell applications-30)" "$(cell applications-300)"
 }

@@ -15,6 +15,7 @@ pub(super) mod site;
 use self::site::{Site, apply};
 use crate::command::{Result, ensure};
 use crate::fixture::StartState;
+use crate::lab::{repository_root, seconds};
 use crate::page::DocPage;
 use crate::runner::Drill;
 use crate::stage::Stage;
@@ -47,6 +48,15 @@ pub const DRILLS: &[Drill] = &[
         modifies_hosts: true,
         expected: "three-nodes.toml serves HTTPS from pods: no failed request in a release or a failed migration, and a power cut needs no login",
         run: kubernetes::three_nodes,
+    },
+    Drill {
+        name: "platform-overhead",
+        cases: &[],
+        tier: Tier::Soak,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
+        expected: "app-platform.toml converges; reports the time of a plan and the CPU use of idle nodes",
+        run: platform_overhead,
     },
 ];
 
@@ -136,6 +146,16 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
     Ok(format!(
         "{applied}; 0 of {requests} requests failed in releases; active edge lost: {gap:.1} s; power cut: {recovery} s"
     ))
+}
+
+fn platform_overhead(stage: &mut Stage) -> Result<String> {
+    APP_PLATFORM.prepare_with_edge(stage)?;
+    let _bucket = operations::prepare(stage)?;
+    edge::use_lab_dns(stage)?;
+    first_apply(stage, &APP_PLATFORM)?;
+    let benchmark = stage.workdir.shell(&stage.lab, seconds(900), r#""$SCRIPT""#)?;
+    let output = benchmark.env("SCRIPT", repository_root().join("tests/bench/platform")).run()?.ok()?;
+    Ok(output.stdout.trim().replace('\n', "; "))
 }
 
 fn app_platform(stage: &mut Stage) -> Result<String> {
