@@ -9,6 +9,7 @@ mod alerts;
 mod backup;
 mod certificate_names;
 mod collectors;
+mod comments;
 mod consul_nomad;
 mod dashboards;
 mod databases;

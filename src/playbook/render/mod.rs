@@ -119,7 +119,7 @@ impl Renderer {
     }
 
     /// Returns whether any template has `line`, apart from its indentation.
-    pub(crate) fn has_line(&self, line: &str) -> bool {
+    pub fn has_line(&self, line: &str) -> bool {
         let mut texts = self.sources.values().map(|source| &source.text);
         texts.any(|text| text.contains(line) && text.lines().any(|own| own.trim() == line))
     }

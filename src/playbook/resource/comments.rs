@@ -13,23 +13,30 @@ pub(super) fn has_line_comments(path: &str) -> bool {
     path.starts_with("/etc/default/") || extension.is_some_and(|extension| EXTENSIONS.contains(&extension))
 }
 
-/// Returns whether two texts differ only in whole-line comments.
+/// Returns whether two versions of the file at `path` differ only in whole-line comments.
 ///
 /// `is_literal` returns whether a comment is written as such in a template. A comment with a rendered value
 /// may exist in order to restart the service when that value changes.
-pub(super) fn differ_only_in_comments(old: &str, new: &str, is_literal: impl Fn(&str) -> bool) -> bool {
-    let ((old_code, _), (new_code, comments)) = (split(old), split(new));
+pub(super) fn differ_only_in_comments(
+    path: &str,
+    old: &str,
+    new: &str,
+    is_literal: impl Fn(&str) -> bool,
+) -> bool {
+    let ((old_code, _), (new_code, comments)) = (split(path, old), split(path, new));
     old_code == new_code && comments.into_iter().all(|comment| is_literal(comment.trim()))
 }
 
 /// Returns the lines of code and the comments. Everything from the first value that may span lines is code.
-fn split(text: &str) -> (Vec<&str>, Vec<&str>) {
+fn split<'t>(path: &str, text: &'t str) -> (Vec<&'t str>, Vec<&'t str>) {
+    // In systemd's files, only a backslash continues a value.
+    let has_long_values = !path.starts_with("/etc/systemd/");
     let (mut may_be_in_value, mut is_continued) = (false, false);
     text.split_inclusive('\n').partition(|line| {
         let line = line.trim();
         let is_comment = line == "#" || line.starts_with("# ");
         let was_continued = std::mem::replace(&mut is_continued, line.ends_with('\\'));
-        may_be_in_value |= !is_comment && may_open_value(line);
+        may_be_in_value |= has_long_values && !is_comment && may_open_value(line);
         !is_comment || may_be_in_value || was_continued || is_continued
     })
 }
@@ -55,7 +62,7 @@ mod tests {
     use super::*;
 
     fn is_cosmetic(text: &str) -> bool {
-        differ_only_in_comments(&text.replace('X', "old"), &text.replace('X', "new"), |_| true)
+        differ_only_in_comments("/a.conf", &text.replace('X', "old"), &text.replace('X', "new"), |_| true)
     }
 
     #[test]
@@ -80,14 +87,14 @@ mod tests {
         ] {
             assert!(!is_cosmetic(text), "{text}");
         }
-        assert!(differ_only_in_comments("a\n", "# new\n#\na\n", |_| true));
-        assert!(!differ_only_in_comments("a\n", "# a\n", |_| true));
+        assert!(differ_only_in_comments("/a.conf", "a\n", "# new\n#\na\n", |_| true));
+        assert!(!differ_only_in_comments("/a.conf", "a\n", "# a\n", |_| true));
     }
 
     #[test]
     fn a_rendered_value_in_any_comment_makes_the_comments_significant() {
         let is_literal = |comment: &str| comment == "# Managed";
-        assert!(!differ_only_in_comments("# port 1\n", "# port 2\n", is_literal));
-        assert!(!differ_only_in_comments("# port 1\n# user a\n", "# port 1\n", is_literal));
+        assert!(!differ_only_in_comments("/a.conf", "# port 1\n", "# port 2\n", is_literal));
+        assert!(!differ_only_in_comments("/a.conf", "# port 1\n# user a\n", "# port 1\n", is_literal));
     }
 }

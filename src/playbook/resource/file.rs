@@ -92,17 +92,12 @@ impl File {
         }
     }
 
-    pub(crate) fn can_have_comments(&self) -> bool {
+    pub fn can_have_comments(&self) -> bool {
         self.template.is_some() && !self.create_only && has_line_comments(&self.path)
     }
 
     /// Sets `changes_only_comments`. `is_literal` returns whether a template has a line verbatim.
-    pub(crate) fn classify_change(
-        &mut self,
-        change: &Change,
-        host: &Facts,
-        is_literal: impl Fn(&str) -> bool,
-    ) {
+    pub fn classify_change(&mut self, change: &Change, host: &Facts, is_literal: impl Fn(&str) -> bool) {
         let (Change::Update(fields), Some(Fact::Present(old)), Some(new)) =
             (change, host.contents.get(&self.path), &self.text)
         else {
@@ -111,7 +106,7 @@ impl File {
         // The hash shows that the content is complete, and from the latest probe.
         self.changes_only_comments = self.can_have_comments()
             && matches!(&fields[..], [field] if field.name == "content" && field.from == sha256(old))
-            && differ_only_in_comments(old, new.expose(), is_literal);
+            && differ_only_in_comments(&self.path, old, new.expose(), is_literal);
     }
 }
 
