@@ -1,6 +1,6 @@
 //! Checks of the user's copies and patches of built-in playbooks and templates.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::preview::{Preview, uniform_templates};
@@ -61,6 +61,9 @@ pub(crate) fn missing_files(workspace: &Workspace) -> Vec<Problem> {
         if let Kind::File(file) = &resource.kind {
             texts.extend(file.content.clone());
         }
+        if texts.is_empty() {
+            continue;
+        }
         for (path, original) in dropped.iter().filter(|(path, _)| texts.iter().any(|text| needs(text, path)))
         {
             problems
@@ -105,17 +108,20 @@ fn dropped_files<'a>(
     }
     for resource in resources {
         let Some(paths) = resource.host().and_then(|host| dropped.get_mut(host)) else { continue };
-        let installed = installed(resource);
-        let is_asserted =
-            |path: &str| matches!(&resource.kind, Kind::Assert(one) if mentions(&one.check, path));
-        let is_own = !resource.location.source.is_built_in;
-        paths.retain(|path, _| !(installed.contains(path) || is_own && is_asserted(path)));
+        for path in installed(resource) {
+            paths.remove(path);
+        }
+        if let Kind::Assert(assert) = &resource.kind
+            && !resource.location.source.is_built_in
+        {
+            paths.retain(|path, _| !mentions(&assert.check, path));
+        }
     }
     dropped.retain(|_, paths| !paths.is_empty());
     dropped
 }
 
-fn installed(resource: &Resource) -> BTreeSet<&str> {
+fn installed(resource: &Resource) -> Vec<&str> {
     match &resource.kind {
         Kind::File(file) if !file.absent => [file.path.as_str()].into(),
         Kind::Block(block) => [block.path.as_str()].into(),
@@ -123,7 +129,7 @@ fn installed(resource: &Resource) -> BTreeSet<&str> {
         Kind::Download(download) => [download.path.as_str()].into(),
         Kind::Certificate(certificate) => [certificate.cert.as_str(), certificate.key.as_str()].into(),
         Kind::Command(command) => command.creates.as_deref().into_iter().collect(),
-        _ => BTreeSet::new(),
+        _ => Vec::new(),
     }
 }
 

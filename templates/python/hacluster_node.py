@@ -3,21 +3,26 @@
 Users' copies of templates import these names, so their signatures must stay compatible.
 """
 
+from __future__ import annotations
+
 import fcntl
 import json
 import os
 import shutil
 import socket
-import ssl
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from http.client import HTTPConnection, HTTPResponse, HTTPSConnection
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+# These modules are slow to load, and most checks of a plan do not need them.
+if TYPE_CHECKING:
+    import ssl
+    from http.client import HTTPResponse
 
 # The statuses of `timeout` when the time expired, and when it had to kill the command and thereby itself.
 TIMED_OUT = (124, 137, -9)
@@ -148,6 +153,8 @@ def mutual_tls(
     ca: str, certificate: str | Path, key: str | Path, *, is_server: bool = False, needs_root: bool = False
 ) -> ssl.SSLContext:
     """Returns a context that trusts only `ca`. With `needs_root`, an intermediate CA in that file is not enough."""
+    import ssl
+
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH if is_server else ssl.Purpose.SERVER_AUTH, cafile=ca)
     context.verify_mode = ssl.CERT_REQUIRED
     context.verify_flags &= ~(ssl.VERIFY_X509_STRICT | (ssl.VERIFY_X509_PARTIAL_CHAIN if needs_root else 0))
@@ -160,6 +167,8 @@ def http_request(
     method: str, url: str, timeout: float, tls: ssl.SSLContext | None, body: object = None, headers: Json | None = None
 ) -> Iterator[HTTPResponse]:
     """Sends `body` as JSON and yields the response, whatever its status. Ignores proxies and redirects."""
+    from http.client import HTTPConnection, HTTPSConnection
+
     server, _, path = url.removeprefix("https://" if tls else "http://").partition("/")
     link = HTTPSConnection(server, timeout=timeout, context=tls) if tls else HTTPConnection(server, timeout=timeout)
     with closing(link):

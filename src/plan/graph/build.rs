@@ -200,9 +200,10 @@ impl<'a> GraphBuilder<'a> {
 
     /// Adds the edges for the `needs`, `after` and `notify` keys of each step.
     fn add_step_edges(&mut self) {
-        let mut by_step: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
+        let mut by_step: BTreeMap<(&str, &str), StepResources<'_>> = BTreeMap::new();
         for (index, resource) in self.desired_resources() {
-            by_step.entry((&resource.playbook, &resource.step)).or_default().push(index);
+            let by_host = by_step.entry((&resource.playbook, &resource.step)).or_default();
+            by_host.entry(resource.host()).or_default().push(index);
         }
         let steps = |of: &'a Playbook| of.steps().iter().map(move |step| ((&of.name, &step.name), step));
         let used =
@@ -211,7 +212,8 @@ impl<'a> GraphBuilder<'a> {
         for (index, resource) in self.desired_resources() {
             let Some(step) = steps.get(&(&resource.playbook, &resource.step)) else { continue };
             for (name, why) in referenced_steps(step) {
-                for other in by_step.get(&(resource.playbook.as_str(), name)).into_iter().flatten() {
+                let Some(by_host) = by_step.get(&(resource.playbook.as_str(), name)) else { continue };
+                for other in &candidates(by_host, resource.host().filter(|_| why != AFTER_ALL)) {
                     let (this, that) = (self.nodes[index], self.nodes[*other]);
                     let other = &self.resources[*other];
                     if why != AFTER_ALL && !is_same_scope(resource, other) {
@@ -248,6 +250,19 @@ impl<'a> GraphBuilder<'a> {
             }
         }
     }
+}
+
+/// The indices of a step's resources by host. Run-once resources have no host.
+type StepResources<'a> = BTreeMap<Option<&'a str>, Vec<usize>>;
+
+/// Returns, in order, the resources that one on `host` can depend on. Without a host, returns all of them.
+fn candidates<'a>(by_host: &StepResources<'a>, host: Option<&'a str>) -> Vec<usize> {
+    let mut indices: Vec<usize> = match host {
+        Some(_) => [None, host].iter().filter_map(|host| by_host.get(host)).flatten().copied().collect(),
+        None => by_host.values().flatten().copied().collect(),
+    };
+    indices.sort_unstable();
+    indices
 }
 
 const NEEDS: &str = "declared with `needs`";
