@@ -132,10 +132,13 @@ class Region:
 
     def may_promote(self) -> None:
         """Runs in Patroni's pre_promote hook, which also runs before a rebooted primary accepts writes."""
-        others, own = self.other_configs(), epoch(self.request("/config"))
+        others, config = self.other_configs(), self.request("/config")
+        own = epoch(config)
         # Equal epochs occur if a standby region has lost the configuration in its etcd.
         rivals = [address for address, other in others if "standby_cluster" not in other and epoch(other) == own]
-        if self.is_superseded(others) or any(map(self.is_primary_of_same_data, rivals)):
+        is_superseded = any(epoch(other) > own for _, other in others)
+        # The guard may have fenced the region after Patroni decided to promote this member.
+        if "standby_cluster" in config or is_superseded or any(map(self.is_primary_of_same_data, rivals)):
             print("refusing to promote this member: another region is the primary", file=sys.stderr)
             sys.exit(REFUSED)
 

@@ -1,0 +1,33 @@
+"""Runs the decision of Patroni's pre_promote hook against given configurations of two regions."""
+
+import importlib
+import sys
+import unittest
+from pathlib import Path
+
+sys.path[:0] = [str(Path(__file__).parents[2] / "templates" / name) for name in ("dr", "python")]
+region = importlib.import_module("region")
+
+OLD, NEW, FENCED = {"promotion": {"epoch": 1}}, {"promotion": {"epoch": 2}}, {"standby_cluster": region.NO_UPSTREAM}
+
+
+def hook_status(own, *others):
+    member = object.__new__(region.Region)
+    member.request = lambda _: own
+    member.other_configs = lambda: [("other", config) for config in others]
+    try:
+        member.may_promote()
+    except SystemExit as error:
+        return error.code
+    return 0
+
+
+class Promotion(unittest.TestCase):
+    def test_the_newest_region_may_promote_even_if_it_is_alone(self):
+        self.assertEqual([hook_status(NEW, OLD | FENCED), hook_status(NEW, OLD), hook_status(NEW)], [0, 0, 0])
+
+    def test_a_replaced_region_is_refused_before_and_after_it_is_fenced(self):
+        self.assertEqual([hook_status(OLD, NEW), hook_status(OLD | FENCED, NEW), hook_status(OLD | FENCED)], [3, 3, 3])
+
+
+unittest.main()
