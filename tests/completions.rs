@@ -14,7 +14,7 @@ fn candidates(project: &TestProject, line: &str) -> String {
     let directory = Path::new(env!("CARGO_BIN_EXE_hacluster")).parent().unwrap();
     let mut bash = Command::new("/bin/bash");
     bash.args(["-c", COMPLETE]).arg(directory).args(line.split(' ')).current_dir(project.path()).env_clear();
-    decode_output(bash.output().unwrap()).out.trim().to_owned()
+    decode_output(bash.env("HOME", project.path()).output().unwrap()).out.trim().to_owned()
 }
 
 #[test]
@@ -30,7 +30,8 @@ fn commands_flags_nodes_and_applications_are_completed() {
         ("node drain n", "node1 node2 node3"),
         ("plan --on node1,node2", "node1,node2"),
         ("exec --app ", "shop"),
-        ("-f oth", "other.toml"),
+        ("--file = oth", "other.toml"),
+        ("-f ~/other.toml plan --on = d", "db"),
         ("-f other.toml switchover d", "db"),
         ("--file missing.toml ssh n", ""),
     ] {

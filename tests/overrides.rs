@@ -189,3 +189,24 @@ fn a_rules_template_without_the_shared_recording_rules_gets_them_in_a_second_fil
     std::fs::write(directory.join("rules.yml.j2"), "groups: []\n").unwrap();
     assert!(render().contains("record: hacluster:failover\n"), "{}", render());
 }
+
+#[test]
+fn a_patch_can_give_a_unit_its_file_and_sees_items_as_json() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let patch = r#"patch = { playbook = "base" }
+[[replace]]
+name      = "chrony"
+each      = "[{80: host.missing, 443: 'chrony'}]"
+unit_file = "own.j2"
+unit      = { name = "{{ it['443'] }}.service" }
+"#;
+    for (directory, name, text) in [
+        ("playbooks", "own.toml", patch),
+        ("templates", "own.j2", "{{ it|list|join(' ') }} {{ (it['80'] is none)|tojson }}\n"),
+    ] {
+        std::fs::create_dir(project.path().join(directory)).unwrap();
+        std::fs::write(project.path().join(directory).join(name), text).unwrap();
+    }
+    let output = project.run(&["render", "own.j2", "--on", "node1"]);
+    assert_eq!(output.out, "443 80 true\n", "{}", output.err);
+}

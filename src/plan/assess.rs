@@ -112,7 +112,9 @@ impl Planner<'_> {
         if matches!(change, Change::Create(_) | Change::Update(_)) {
             lint_content(resource, &assessment.kind, facts, self.renderer, self.secrets)?;
             if let Kind::File(file) = &mut assessment.kind {
-                file.classify_change(&change, facts, |line| self.renderer.has_line(line));
+                let template =
+                    file.template.as_ref().and_then(|name| self.renderer.text(name)).unwrap_or_default();
+                file.classify_change(&change, facts, template, |line| self.renderer.has_line(line));
             }
         }
         if let ActualState::Fields(fields) = have {

@@ -50,7 +50,7 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
     let mut document = document(source, &["step", "replace", "output"])?;
     Problems::check(upgrade_playbook(document.get_mut(), source, Aliases::built_in()).errors)?;
     add_file_steps(document.get_mut(), "step", source)?;
-    add_file_steps(document.get_mut(), "replace", source)?;
+    let unit_files = add_file_steps(document.get_mut(), "replace", source)?;
     let (document, resources) = deserialize_with_steps::<Document>(document, &["step", "replace"], source)?;
     let target = &document.patch.playbook;
     let Some(index) = playbooks.iter().position(|playbook| playbook.name == *target.get_ref()) else {
@@ -61,7 +61,7 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
     let playbook = &mut playbooks[index];
     let mut editor = Editor { playbook, source, steps: playbook.steps().to_vec(), problems: Vec::new() };
     for replacement in editor.read_steps(document.replace, &resources) {
-        editor.replace(replacement);
+        editor.replace_or_add(replacement, &unit_files);
     }
     for name in &document.patch.disable {
         editor.disable(name);
@@ -97,6 +97,15 @@ struct Editor<'a> {
 }
 
 impl Editor<'_> {
+    /// Replaces a step. A step that stands for a unit's file, at one of the spans `unit_files`, may also be new.
+    fn replace_or_add(&mut self, step: Step, unit_files: &[std::ops::Range<usize>]) {
+        if unit_files.contains(&step.location.span) && self.steps.iter().all(|own| own.name != step.name) {
+            self.add(step);
+        } else {
+            self.replace(step);
+        }
+    }
+
     fn read_steps(&mut self, raw: Vec<Spanned<RawStep>>, resources: &ComponentResources) -> Vec<Step> {
         let read =
             raw.into_iter().map(|raw| read_step(raw, resources, self.playbook.each.is_some(), self.source));

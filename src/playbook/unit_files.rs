@@ -8,26 +8,31 @@ use toml::de::{DeArray, DeTable, DeValue};
 
 use crate::base::problem::Problem;
 use crate::base::span::Source;
+use crate::inventory::value::schedule::calendar;
 
 type Value<'t> = Spanned<DeValue<'t>>;
 
 /// The keys that decide where and when a step runs, which its files share.
 const INHERITED_KEYS: [&str; 4] = ["when", "each", "phase", "once"];
 
-/// Inserts the `file` steps before their units, in the array of steps named `array`.
+/// Inserts the `file` steps before their units, in the array of steps named `array`. Returns their spans.
 pub(super) fn add_file_steps(
     document: &mut DeTable<'_>,
     array: &str,
     source: &Arc<Source>,
-) -> Result<(), Problem> {
-    let Some(DeValue::Array(steps)) = document.get_mut(array).map(Spanned::get_mut) else { return Ok(()) };
+) -> Result<Vec<Range<usize>>, Problem> {
+    let Some(DeValue::Array(steps)) = document.get_mut(array).map(Spanned::get_mut) else {
+        return Ok(Vec::new());
+    };
+    let mut added = Vec::new();
     for step in std::mem::replace(steps, DeArray::new()) {
         for file in file_steps(step.get_ref(), source)? {
+            added.push(file.span());
             steps.push(file);
         }
         steps.push(step);
     }
-    Ok(())
+    Ok(added)
 }
 
 fn file_steps<'t>(step: &DeValue<'t>, source: &Arc<Source>) -> Result<Vec<Value<'t>>, Problem> {
@@ -35,8 +40,10 @@ fn file_steps<'t>(step: &DeValue<'t>, source: &Arc<Source>) -> Result<Vec<Value<
     let Some(key) = schedule.or(template) else { return Ok(Vec::new()) };
     let problem =
         |message: &str, help: &str| Problem::error(source, "HAC-E082", key.span(), message).help(help);
-    let Some(unit) =
-        step.get("unit").and_then(|unit| text_of(unit.get_ref(), "name")).filter(|name| name.contains('.'))
+    let Some(unit) = step
+        .get("unit")
+        .and_then(|unit| text_of(unit.get_ref(), "name"))
+        .filter(|name| name.rsplit('}').next().is_some_and(|end| end.contains('.')))
     else {
         return Err(problem(
             "this key needs a `unit` step with a full unit name",
@@ -49,6 +56,14 @@ fn file_steps<'t>(step: &DeValue<'t>, source: &Arc<Source>) -> Result<Vec<Value<
         let Some(name) = unit.strip_suffix(".timer") else {
             return Err(problem("`schedule` applies only to a timer", "end the unit's name with .timer"));
         };
+        if let Err(invalid) = calendar(schedule)
+            && !schedule.contains('{')
+        {
+            return Err(problem(
+                &format!("`schedule` {}", invalid.message),
+                &invalid.help.unwrap_or_default(),
+            ));
+        }
         let content = format!(
             "# Managed by hacluster.\n[Unit]\nDescription=Schedule of {name}\n\n\
              [Timer]\nOnCalendar={schedule}\nPersistent=true\n\n[Install]\nWantedBy=timers.target\n"
@@ -64,7 +79,9 @@ fn file_steps<'t>(step: &DeValue<'t>, source: &Arc<Source>) -> Result<Vec<Value<
 fn file_step<'t>(step: &DeValue<'t>, unit: &str, content: (&'static str, Value<'t>)) -> Value<'t> {
     let (span, name) = (&content.1.span(), text_of(step, "name").unwrap_or_default());
     let subject = name.strip_suffix("service").or_else(|| name.strip_suffix("timer"));
-    let prefix = subject.map_or_else(|| format!("{name}-"), str::to_owned);
+    let prefix = subject
+        .filter(|subject| subject.is_empty() || subject.ends_with('-'))
+        .map_or_else(|| format!("{name}-"), str::to_owned);
     let suffix = if unit.rsplit('.').next() == Some("timer") { "timer-file" } else { "unit-file" };
     let path = text(&format!("/etc/systemd/system/{unit}"), span);
     let own = [
@@ -124,9 +141,21 @@ unit      = { name = "report.timer" }
     }
 
     #[test]
+    fn names_are_split_only_at_literal_separators() {
+        let read =
+            |old, new| parse(&Source::new("shop.toml", PLAYBOOK.replace("schedule ", "#").replace(old, new)));
+        assert!(read("report.timer", "report-{{ it.name }}").is_err());
+        assert_eq!(read("\"report\"", "\"eggtimer\"").unwrap().steps()[0].name, "eggtimer-timer-file");
+    }
+
+    #[test]
     fn misplaced_keys_are_reported_at_their_line() {
-        for (old, new) in [("report.timer", "report.service"), ("unit      =", "group ="), ("\"daily\"", "5")]
-        {
+        for (old, new) in [
+            ("report.timer", "report.service"),
+            ("unit      =", "group ="),
+            ("\"daily\"", "5"),
+            ("daily", "every tuesday"),
+        ] {
             let error = parse(&Source::new("shop.toml", PLAYBOOK.replace(old, new))).unwrap_err().to_string();
             assert!(error.starts_with("shop.toml:6:13: error[HAC-E082]"), "{error}");
         }

@@ -30,7 +30,8 @@ fn only_known_files_notify_their_unit_of_a_reworded_comment() {
             let change =
                 Change::Update(vec![FieldChange { name: "content".to_owned(), from, to: String::new() }]);
             facts.contents.insert(file.path.clone(), Fact::Present(old));
-            file.classify_change(&change, &facts, |line| cluster.renderer.has_line(line));
+            let template = cluster.renderer.text(file.template.as_ref().unwrap()).unwrap();
+            file.classify_change(&change, &facts, template, |line| cluster.renderer.has_line(line));
             if file.changes_only_comments { &mut silent } else { &mut notifying }
                 .extend(file.template.clone());
         }

@@ -30,6 +30,15 @@ pub(crate) fn run(ui: &Ui, shell: Shell) -> Result<Exit, Failure> {
 
 /// Prints the candidates if a completion script started this process. Otherwise returns `None`.
 pub(crate) fn answer_shell(arguments: &[OsString]) -> Option<Exit> {
+    std::env::var_os(REQUEST_VARIABLE)?;
+    // Bash splits `--on=NODE` into three words. A global flag takes the spare place, so the cursor's index stays valid.
+    let arguments = &mut arguments.to_vec();
+    for index in 1..arguments.len() {
+        if arguments[index] == "=" {
+            arguments[index] = std::mem::replace(&mut arguments[index - 1], "--debug".into());
+        }
+    }
+    let arguments = &*arguments;
     let command = || {
         let (nodes, applications) = inventory_names(arguments).unwrap_or_default();
         with_names(Cli::command(), &nodes, &applications)
@@ -43,11 +52,13 @@ pub(crate) fn answer_shell(arguments: &[OsString]) -> Option<Exit> {
 
 /// Returns the nodes and applications of the inventory that `words` select, even if it has errors.
 fn inventory_names(words: &[OsString]) -> Option<(Vec<String>, Vec<String>)> {
-    // Only Bash splits `--file=FILE` into words.
     let words = words.iter().filter_map(|word| word.to_str()).flat_map(|word| word.splitn(2, '='));
     let given =
         words.filter(|word| !word.is_empty()).skip_while(|word| !["-f", "--file"].contains(word)).nth(1);
-    let file = given.map(OsString::from).or_else(|| std::env::var_os("HACLUSTER_FILE"));
+    let in_home = |path: &str| Some(std::env::home_dir()?.join(path.strip_prefix("~/")?).into_os_string());
+    let file = given
+        .map(|path| in_home(path).unwrap_or_else(|| path.into()))
+        .or_else(|| std::env::var_os("HACLUSTER_FILE"));
     let inventory =
         inventory::examine(file.unwrap_or("cluster.toml".into()).as_ref(), Catalog::built_in()).0?;
     let applications =

@@ -81,7 +81,7 @@ impl DeclarationParser<'_> {
             self.report(
                 span,
                 "`min` and `max` must be numbers that the type accepts",
-                "correct or remove them",
+                "use a type that counts, such as \"number\", \"port\" or \"seconds\", or remove them",
             );
         } else if raw.min.zip(raw.max).is_some_and(|(min, max)| min > max) {
             self.report(span, "`min` is greater than `max`", "exchange them");

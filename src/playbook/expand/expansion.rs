@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arcstr::ArcStr;
 use minijinja::context;
-use minijinja::value::{Value, ValueKind};
+use minijinja::value::{Serde, Value, ValueKind};
 use serde_json::Value as Json;
 
 use super::Resource;
@@ -144,7 +144,13 @@ impl<'a> Expansion<'a> {
         }
         let is_list = matches!(value.kind(), ValueKind::Seq | ValueKind::Iterable);
         let items = value.try_iter().into_iter().filter(|_| is_list).flatten();
-        Ok(items.map(|item| if item.is_undefined() { Value::from(()) } else { item }).collect())
+        // An item is plain JSON data, with sorted string keys and `none` for undefined values. The tables in
+        // built-in lists already are, and stay shared between the nodes.
+        let as_data = |item: Value| match item.kind() {
+            ValueKind::Map if at.source.is_built_in => item,
+            _ => Value::from(Serde(serde_json::to_value(&item).unwrap_or_default())),
+        };
+        Ok(items.map(as_data).collect())
     }
 
     fn expand_step(&mut self, instance: &StepInstance<'_>) -> Result<(), Problems> {

@@ -110,7 +110,7 @@ pub(super) fn variables(stores: &[Store]) -> Value {
     let mut nodes = BTreeMap::new();
     let data = stores.iter().map(|store| {
         let nodes = nodes.entry(&store.name).or_insert_with(|| Value::from(Serde(&store.nodes)));
-        context! { nodes => nodes.clone(), ..Value::from(Serde(store)) }
+        context! { nodes => nodes.clone(), ..Value::from(Serde(json!(store))) }
     });
     context! {
         data => data.collect::<Value>(),

@@ -13,6 +13,15 @@ pub(super) fn has_line_comments(path: &str) -> bool {
     path.starts_with("/etc/default/") || extension.is_some_and(|extension| EXTENSIONS.contains(&extension))
 }
 
+/// Returns whether a template can print a value in a comment, even if the present output has no such comment.
+pub(super) fn prints_in_comments(template: &str) -> bool {
+    let mut lines =
+        template.lines().flat_map(|line| line.match_indices("# ").map(|(at, _)| line.split_at(at)));
+    lines.any(|(before, comment)| {
+        (before.trim().is_empty() || before.trim().ends_with("%}")) && comment.contains("{{")
+    })
+}
+
 /// Returns whether two versions of the file at `path` differ only in whole-line comments.
 ///
 /// `is_literal` returns whether a comment is written as such in a template. A comment with a rendered value
@@ -93,6 +102,8 @@ mod tests {
 
     #[test]
     fn a_rendered_value_in_any_comment_makes_the_comments_significant() {
+        assert!(prints_in_comments("{% for user in users %}# user {{ user }}\n{% endfor %}"));
+        assert!(!prints_in_comments("{# {{ a }} #}\n# text\na {{ b }}\n"));
         let is_literal = |comment: &str| comment == "# Managed";
         assert!(!differ_only_in_comments("/a.conf", "# port 1\n", "# port 2\n", is_literal));
         assert!(!differ_only_in_comments("/a.conf", "# port 1\n# user a\n", "# port 1\n", is_literal));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::change::{ActualState, Change, Fields, fields};
-use super::comments::{differ_only_in_comments, has_line_comments};
+use super::comments::{differ_only_in_comments, has_line_comments, prints_in_comments};
 use super::paths::{owner_prerequisites, parent_prerequisites};
 use super::removable::absent_if_other_type;
 use super::{
@@ -96,8 +96,15 @@ impl File {
         self.template.is_some() && !self.create_only && has_line_comments(&self.path)
     }
 
-    /// Sets `changes_only_comments`. `is_literal` returns whether a template has a line verbatim.
-    pub fn classify_change(&mut self, change: &Change, host: &Facts, is_literal: impl Fn(&str) -> bool) {
+    /// Sets `changes_only_comments`. `template` is the source of the file's template, and `is_literal` returns
+    /// whether any template has a line verbatim.
+    pub fn classify_change(
+        &mut self,
+        change: &Change,
+        host: &Facts,
+        template: &str,
+        is_literal: impl Fn(&str) -> bool,
+    ) {
         let (Change::Update(fields), Some(Fact::Present(old)), Some(new)) =
             (change, host.contents.get(&self.path), &self.text)
         else {
@@ -105,6 +112,7 @@ impl File {
         };
         // The hash shows that the content is complete, and from the latest probe.
         self.changes_only_comments = self.can_have_comments()
+            && !prints_in_comments(template)
             && matches!(&fields[..], [field] if field.name == "content" && field.from == sha256(old))
             && differ_only_in_comments(&self.path, old, new.expose(), is_literal);
     }

@@ -49,11 +49,14 @@ hac_put_comments() {
     hac_file_time=$(hac_change_times "$1" -maxdepth 0 | tail -n 1)
     hac_dir_time=$(hac_change_times "$(dirname "$1")" -maxdepth 0 | tail -n 1)
     hac_put "$@" || return
+    hac_record=$HAC_STATE/comment-changes
     {
+        # A lost entry causes only a needless restart.
+        [ ! -e "$hac_record" ] || tail -n 5000 "$hac_record"
         hac_change_times "$1" -maxdepth 0 | sed "s/^/${hac_file_time%% *} /"
         hac_change_times "$(dirname "$1")" -maxdepth 0 | sed "s/^/${hac_dir_time%% *} /"
-    } >"$HAC_TMP/times"
-    cat "$HAC_TMP/times" >>"$HAC_STATE/comment-changes" && sync "$HAC_STATE/comment-changes"
+    } >"$hac_record.new"
+    sync "$hac_record.new" && mv -fT "$hac_record.new" "$hac_record"
 }
 
 # hac_block PATH <lines: writes the lines between two markers and preserves the rest of the file.

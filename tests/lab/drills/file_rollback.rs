@@ -211,7 +211,7 @@ fn check_state_after_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Resul
 
 /// Checks that a harmless template override is still applied normally, and then removes it.
 fn check_harmless_override(stage: &mut Stage, override_path: &Path, text: &str) -> Result {
-    fs::write(override_path, format!("# right\n{text}")).map_err(|e| e.to_string())?;
+    fs::write(override_path, format!("# right on {{{{ host.name }}}}\n{text}")).map_err(|e| e.to_string())?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     fs::remove_file(override_path).map_err(|e| e.to_string())?;
