@@ -210,6 +210,8 @@ class Region:
 
     def follow(self) -> None:
         upstream = self.settings["upstream"]
+        # After `dr demote --reinit`, Patroni has only just started.
+        wait_until(lambda: self.request("/config"), "Patroni did not respond", 60)
         self.record_highest_epoch()
         self.configure(standby_cluster={"recovery_min_apply_delay": None, **upstream})
         wait_until(lambda: self.has_upstream(upstream), "Patroni did not load the new upstream", 60)

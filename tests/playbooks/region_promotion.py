@@ -1,9 +1,10 @@
-"""Runs the decision of Patroni's pre_promote hook against given configurations of two regions."""
+"""Runs a region's changes of role against given configurations of two regions."""
 
 import importlib
 import sys
 import unittest
 from pathlib import Path
+from unittest.mock import Mock
 
 sys.path[:0] = [str(Path(__file__).parents[2] / "templates" / name) for name in ("dr", "python")]
 region = importlib.import_module("region")
@@ -28,6 +29,14 @@ class Promotion(unittest.TestCase):
 
     def test_a_replaced_region_is_refused_before_and_after_it_is_fenced(self):
         self.assertEqual([hook_status(OLD, NEW), hook_status(OLD | FENCED, NEW), hook_status(OLD | FENCED)], [3, 3, 3])
+
+    def test_following_waits_for_patroni_to_start(self):
+        member = object.__new__(region.Region)
+        member.settings, member.other_configs = {"upstream": {"port": 1}}, list
+        member.request = Mock(side_effect=[ConnectionRefusedError(), *[OLD] * 4])
+        member.follow()
+        patch = {"standby_cluster": {"recovery_min_apply_delay": None, "port": 1}}
+        member.request.assert_any_call("/config", patch=patch)
 
 
 unittest.main()

@@ -124,6 +124,8 @@ impl<'a> Region<'a> {
 
     /// Starts a full backup if the region has backups, because its repository lacks the WAL of other regions.
     pub(crate) async fn start_backup(&self) -> Result<(), Failure> {
+        // pgBackRest fails if pg_control still has the timeline from before the promotion.
+        self.act("checkpoint").await?;
         let script =
             "! test -x /etc/pgbackrest/backup || systemctl start --no-block pgbackrest-backup@full.service";
         try_join_all(self.probers.ok.keys().map(|host| self.run(host, script))).await.map(drop)

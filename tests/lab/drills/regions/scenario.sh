@@ -125,7 +125,8 @@ switch() {
 # backups_work REGION HOST
 backups_work() {
     lab enter "$2" timeout 600 sh -c "while systemctl is-active $BACKUP_UNIT | grep -q activating; do sleep 2; done"
-    prints 3 inactive lab enter "$2" systemctl is-active "$BACKUP_UNIT"
+    prints 3 inactive lab enter "$2" systemctl is-active "$BACKUP_UNIT" ||
+        { lab enter "$2" journalctl -u "$BACKUP_UNIT" -n 20 -o cat >&2; return 1; }
     "$1" backup verify
 }
 
