@@ -82,7 +82,8 @@ def check(name: str) -> Iterator[None]:
     except CheckTimeoutError as error:
         print(error, file=sys.stderr)
         collector, name = (json.dumps(text, ensure_ascii=False) for text in (Path(sys.argv[0]).stem, name))
-        print("hacluster_check_timeout_seconds{" + f"collector={collector},check={name}" + "}", float(error.seconds))
+        labels = "{" + f"collector={collector},check={name}" + "}"
+        print("hacluster_check_timeout_seconds" + labels, float(error.seconds))
 
 
 def attempts(seconds: float, interval: float, sleep: Callable[[float], None] = time.sleep) -> Iterator[None]:
