@@ -66,7 +66,12 @@ fn yaml(value: &str) -> String {
 
 /// Percent-encodes one component of a URL. Unlike Jinja's `urlencode`, it also encodes `/`.
 pub fn url(value: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    percent_encode(value, "-._")
+}
+
+/// Percent-encodes every byte except ASCII letters, digits and the characters in `safe`.
+pub fn percent_encode(value: &str, safe: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || safe.as_bytes().contains(&byte);
     let encode =
         |byte: u8| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
     value.bytes().map(encode).collect()

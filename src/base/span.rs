@@ -47,15 +47,27 @@ impl Source {
 
     /// Returns the 1-based line and column of a byte offset. The column counts characters.
     pub fn line_column(&self, offset: usize) -> (usize, usize) {
-        let mut end = offset.min(self.text.len());
-        while !self.text.is_char_boundary(end) {
-            end -= 1;
-        }
-        let before = &self.text[..end];
-        let line = before.matches('\n').count() + 1;
-        let start = before.rfind('\n').map_or(0, |at| at + 1);
-        (line, before[start..].chars().count() + 1)
+        let before = &self.text[..self.text.floor_char_boundary(offset)];
+        let start = line_of(before, offset).start;
+        (before.matches('\n').count() + 1, before[start..].chars().count() + 1)
     }
+}
+
+/// Returns the span of the line that contains `offset`, including its line feed.
+pub fn line_of(text: &str, offset: usize) -> Range<usize> {
+    let offset = text.floor_char_boundary(offset);
+    let start = text[..offset].rfind('\n').map_or(0, |at| at + 1);
+    let end = text[offset..].find('\n').map_or(text.len(), |at| offset + at + 1);
+    start..end
+}
+
+/// Returns each line, including its line feed, with the offset at which the line starts.
+pub fn line_indices(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let mut end = 0;
+    text.split_inclusive('\n').map(move |line| {
+        end += line.len();
+        (end - line.len(), line)
+    })
 }
 
 /// A byte range in a source file.

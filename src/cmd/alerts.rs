@@ -11,10 +11,8 @@ use crate::cmd::runtime::block_on;
 use crate::component::alertmanager::facts::{AlertList, FiringAlert, ROLE, Silence, list_query};
 use crate::component::alertmanager::operations::MonitoringNodes;
 use crate::facts::Needs;
-use crate::inventory::Host;
 use crate::inventory::nearest;
 use crate::playbook::Playbook;
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
@@ -85,27 +83,15 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &AlertsArgs) -> Result<Exit,
     }
 }
 
-fn on_monitoring_nodes(hosts: &[Host], needs: &Needs) -> BTreeMap<String, Needs> {
-    let nodes = hosts.iter().filter(|host| host.has(ROLE));
-    nodes.map(|host| (host.name.clone(), needs.clone())).collect()
-}
-
 async fn connect_nodes(ui: &Ui, workspace: &Workspace) -> Result<MonitoringNodes, Failure> {
-    let needs = on_monitoring_nodes(&workspace.hosts, &Needs::default());
+    let needs = Needs::default().on(&workspace.names_with_role(ROLE));
     let (reached, _) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     Ok(MonitoringNodes::new(&workspace.hosts, &reached.ok))
 }
 
 fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
-    let needs =
-        on_monitoring_nodes(&workspace.hosts, &Needs { queries: [list_query()].into(), ..Needs::default() });
-    let reporter = Reporter::for_read_only(ui);
-    let observed = block_on(async {
-        let names: Vec<&str> = needs.keys().map(String::as_str).collect();
-        let reached = connect::connect_probers(workspace, &names, &reporter).await?;
-        connect::observe(workspace, &reached, &needs, &reporter).await
-    });
-    reporter.finish();
+    let needs = Needs::query(list_query()).on(&workspace.names_with_role(ROLE));
+    let observed = block_on(connect::observe_hosts(ui, workspace, &needs));
     let AlertList { alerts, silences } = AlertList::from_facts(&observed??.facts).ok_or_else(|| {
         Failure::new(Reason::Unreachable, "cannot list the alerts: no Alertmanager responds")
             .hint("check `hacluster status`")

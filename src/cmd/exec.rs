@@ -12,7 +12,6 @@ use crate::cmd::runtime::block_on;
 use crate::inventory::Host;
 use crate::inventory::product::app::DockerApp;
 use crate::plan::{Selection, Selector};
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Output;
@@ -56,10 +55,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
         return Err(Failure::new(Reason::Usage, "none of the selected nodes runs the application"));
     }
     let timeout = Duration::from_secs(args.timeout.into());
-    let reporter = Reporter::for_read_only(ui);
     let results = block_on(async {
-        let reached = connect::connect_hosts(&workspace, &names, &reporter).await?;
-        reporter.finish();
+        let reached = connect::connect_with_progress(ui, &workspace, &names).await?;
         let first_reachable = names.iter().copied().find(|name| reached.ok.contains_key(*name));
         if let Some(name) = first_reachable.filter(|_| args.app.is_some() && args.on.is_empty()) {
             names = vec![name];

@@ -1,8 +1,6 @@
 //! The `k3s-snapshot` command, which lists the snapshots of K3s's etcd and restores one. After a
 //! restore, it runs `apply` to join the other servers.
 
-use std::collections::BTreeMap;
-
 use clap::{Args, Subcommand};
 
 use super::{apply, consent};
@@ -14,7 +12,6 @@ use crate::component::k3s::operations::snapshots::{
     LIST_QUERY, SnapshotFile, find_snapshot, parse_snapshots,
 };
 use crate::facts::Needs;
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
@@ -70,8 +67,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &K3sSnapshotCommand) -> R
 
 /// Returns the names of the K3s servers, or an error if there are none.
 fn server_names(workspace: &Workspace) -> Result<Vec<&str>, Failure> {
-    let servers = workspace.hosts.iter().filter(|host| host.has("k3s"));
-    let names: Vec<&str> = servers.map(|host| host.name.as_str()).collect();
+    let names = workspace.names_with_role("k3s");
     if names.is_empty() {
         let message = format!("Kubernetes is not configured in {}", workspace.file.display());
         return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable it"));
@@ -79,20 +75,9 @@ fn server_names(workspace: &Workspace) -> Result<Vec<&str>, Failure> {
     Ok(names)
 }
 
-fn listing_needs(servers: &[&str]) -> BTreeMap<String, Needs> {
-    let needs = Needs { queries: [LIST_QUERY.to_owned()].into(), ..Needs::default() };
-    servers.iter().map(|name| ((*name).to_owned(), needs.clone())).collect()
-}
-
 fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
     let servers = server_names(workspace)?;
-    let reporter = Reporter::for_read_only(ui);
-    let observed = block_on(async {
-        let reached = connect::connect_probers(workspace, &servers, &reporter).await?;
-        connect::observe(workspace, &reached, &listing_needs(&servers), &reporter).await
-    });
-    reporter.finish();
-    let observed = observed??;
+    let observed = block_on(connect::observe_hosts(ui, workspace, &Needs::query(LIST_QUERY).on(&servers)))??;
     let mut rows = Vec::new();
     for file in parse_snapshots(&observed.facts)? {
         ui.json(&tagged_json("k3s_snapshot", &file))?;
@@ -114,7 +99,7 @@ async fn restore(ui: &Ui, workspace: &Workspace, args: &K3sRestoreArgs) -> Resul
     let servers = server_names(workspace)?;
     workspace.check_hosts(&args.on)?;
     let (reached, observed) =
-        connect::connect_and_observe_all(ui, workspace, &listing_needs(&servers)).await?;
+        connect::connect_and_observe_all(ui, workspace, &Needs::query(LIST_QUERY).on(&servers)).await?;
     // A server that keeps running with the old data could become a second cluster.
     if let Some(missing) = servers.iter().find(|name| !observed.facts.contains_key(**name)) {
         let message = format!("cannot restore {}: K3s server {missing} is unreachable", args.name);
@@ -127,7 +112,7 @@ async fn restore(ui: &Ui, workspace: &Workspace, args: &K3sRestoreArgs) -> Resul
     let restore = SnapshotRestore::new(hosts, &servers, &snapshot);
     restore.check().await?;
     show_plan(ui, &snapshot, &restore.kept_path())?;
-    let agents = workspace.hosts.iter().filter(|host| host.has("k3s_agent")).map(|host| host.name.as_str());
+    let agents = workspace.names_with_role("k3s_agent").into_iter();
     let (agents, unreachable): (Vec<_>, Vec<_>) = agents.partition(|name| reached.ok.contains_key(*name));
     for agent in unreachable {
         ui.print_error(&format!("warning: K3s agent {agent} is unreachable; reboot it after the restore"));

@@ -14,7 +14,6 @@ use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
 use crate::inventory::Inventory;
 use crate::plan::ObservedState;
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
@@ -46,12 +45,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &KubeconfigArgs) -> Result<E
         return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable Kubernetes"));
     }
     let name = args.context.as_deref().unwrap_or(workspace.name());
-    let text = build_kubeconfig(
-        &workspace.inventory,
-        &servers,
-        name,
-        &read_server_kubeconfigs(ui, &workspace, &servers)?,
-    )?;
+    let needs = Needs { contents: [PATH.to_owned()].into(), ..Needs::default() };
+    let observed =
+        block_on(connect::observe_hosts(ui, &workspace, &needs.on(&workspace.names_with_role("k3s"))))??;
+    let text = build_kubeconfig(&workspace.inventory, &servers, name, &observed)?;
     if args.merge {
         let path = kubectl::default_kubeconfig_path();
         write_kubeconfig(ui, &path, &kubectl::merge_kubeconfig("kubectl", &path, &text)?)?;
@@ -64,23 +61,6 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &KubeconfigArgs) -> Result<E
         ui.print(&text)?;
     }
     Ok(Exit::Clean)
-}
-
-fn read_server_kubeconfigs(
-    ui: &Ui,
-    workspace: &Workspace,
-    servers: &[&Host],
-) -> Result<ObservedState, Failure> {
-    let names: Vec<&str> = servers.iter().map(|host| host.name.as_str()).collect();
-    let needs = Needs { contents: [PATH.to_owned()].into(), ..Needs::default() };
-    let needs = names.iter().map(|name| ((*name).to_owned(), needs.clone())).collect();
-    let reporter = Reporter::for_read_only(ui);
-    let observed = block_on(async {
-        let reached = connect::connect_probers(workspace, &names, &reporter).await?;
-        connect::observe(workspace, &reached, &needs, &reporter).await
-    });
-    reporter.finish();
-    observed?
 }
 
 /// Returns the kubeconfig for the control machine. It can be built from any K3s server's kubeconfig, because

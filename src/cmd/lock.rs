@@ -1,8 +1,6 @@
 //! The `lock status` command, which shows the holder of each host's lock and any steps that an
 //! interrupted run left running. It changes nothing on the hosts.
 
-use std::collections::BTreeMap;
-
 use clap::Subcommand;
 
 use crate::cmd::pipeline::snapshot::reachability_exit;
@@ -10,8 +8,8 @@ use crate::cmd::runtime::block_on;
 use crate::facts::Needs;
 use crate::plan::{ObservedState, UnreachableKind};
 use crate::report::error::{Exit, Failure};
+use crate::report::lock as lock_report;
 use crate::report::ui::Ui;
-use crate::report::{Reporter, lock as lock_report};
 use crate::workspace::connection::connect;
 use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -30,17 +28,9 @@ pub(crate) enum LockCommand {
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<Exit, Failure> {
     let LockCommand::Status = command;
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
-    let names: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
+    let names = workspace.host_names();
     // No extra facts are needed, because every probe returns the state of the host's lock.
-    let needs: BTreeMap<String, Needs> =
-        names.iter().map(|name| ((*name).to_owned(), Needs::default())).collect();
-    let reporter = Reporter::for_read_only(ui);
-    let observed = block_on(async {
-        let reached = connect::connect_probers(&workspace, &names, &reporter).await?;
-        connect::observe(&workspace, &reached, &needs, &reporter).await
-    });
-    reporter.finish();
-    let observed = observed??;
+    let observed = block_on(connect::observe_hosts(ui, &workspace, &Needs::default().on(&names)))??;
     for name in &names {
         let identity = observed.facts.get(*name).map(|facts| &facts.identity);
         let unreachable_kind =

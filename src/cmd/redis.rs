@@ -1,7 +1,5 @@
 //! The `redis` command, which promotes the Redis standby.
 
-use std::collections::BTreeMap;
-
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -76,7 +74,7 @@ async fn promote(
     args: &RedisPromoteArgs,
     peer: &str,
 ) -> Result<Method, Failure> {
-    let needs = BTreeMap::from([&args.name, peer].map(|host| (host.to_owned(), Needs::default())));
+    let needs = Needs::default().on(&[&args.name, peer]);
     let (reached, _) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "redis promote").await?;
     let promotion = Promotion {

@@ -16,7 +16,6 @@ use crate::facts::{Facts, Needs, probe_body};
 use crate::inventory::product::postgres::sizing::NodeSizing;
 use crate::playbook::expand::{Resource, needs};
 use crate::playbook::render::{RenderError, Renderer};
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::sanitize::sanitize_text;
 use crate::report::ui::Ui;
@@ -152,14 +151,7 @@ fn referenced_templates(text: &str) -> Option<Vec<&str>> {
 }
 
 fn gather_facts(ui: &Ui, workspace: &Workspace, host: &str) -> Result<Facts, Failure> {
-    let reporter = Reporter::for_read_only(ui);
-    let observed = block_on(async {
-        let reached = connect::connect_probers(workspace, &[host], &reporter).await?;
-        let needs = [(host.to_owned(), Needs::default())].into();
-        connect::observe(workspace, &reached, &needs, &reporter).await
-    });
-    reporter.finish();
-    let mut observed = observed??;
+    let mut observed = block_on(connect::observe_hosts(ui, workspace, &Needs::default().on(&[host])))??;
     Ok(observed.facts.remove(host).unwrap_or_default())
 }
 

@@ -69,8 +69,7 @@ async fn upgrade_data(ui: &Ui, workspace: &Workspace, args: &UpgradeArgs) -> Res
     let (reached, observed) =
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     let wanted = *workspace.inventory.postgres.version;
-    let members: Vec<&str> =
-        workspace.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str()).collect();
+    let members = workspace.names_with_role("patroni");
     if let Some(unreachable) = members.iter().find(|name| !reached.ok.contains_key(**name)) {
         let message = format!("cannot upgrade: {unreachable} is unreachable, and all members are required");
         return Err(Failure::new(Reason::Unreachable, message));
@@ -209,8 +208,7 @@ impl Upgrade<'_> {
     }
 
     async fn run_on(&self, host: String, script: String) -> Result<(), Failure> {
-        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
-        self.members.hosts.run_checked(&host, &script, SCRIPT_TIMEOUT).await.map(drop).map_err(failed)
+        Ok(self.members.hosts.run_checked(&host, &script, SCRIPT_TIMEOUT).await.map(drop)?)
     }
 }
 
@@ -220,16 +218,12 @@ async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     let Some(leader) = GroupId::PATRONI.leader_host(&observed.view) else { return Ok(()) };
     let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "upgrade").await?;
-    let failed = |why: String| {
-        Failure::new(
-            Reason::Host,
-            format!("PostgreSQL is running, but ANALYZE did not start on {leader}: {why}"),
-        )
-        .hint(
-            "queries are slow until you run `vacuumdb --all --analyze-in-stages` on the primary, as postgres",
-        )
-    };
-    hosts.run_checked(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(failed)?;
+    hosts.run_checked(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(|error| {
+        let hint =
+            "queries are slow until you run `vacuumdb --all --analyze-in-stages` on the primary, as postgres";
+        Failure::new(Reason::Host, format!("PostgreSQL is running, but ANALYZE did not start on {error}"))
+            .hint(hint)
+    })?;
     ui.print_success("ANALYZE is running in the background; see `journalctl -u hacluster-analyze`.\n")?;
     Ok(())
 }

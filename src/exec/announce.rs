@@ -36,11 +36,7 @@ pub(super) async fn announce_handover(
 }
 
 async fn prepare_host(host: &str, link: &Connection, script: &str, limit: Duration) -> Option<String> {
-    let why = match link.run(script, limit, None).await {
-        Ok(output) if output.success() => return None,
-        Ok(output) => output.redacted_error_text(),
-        Err(error) => error.to_string(),
-    };
+    let why = link.run_checked(script, limit).await.err()?;
     Some(format!("{host}: cannot prepare for the switchover, so clients may see errors: {why}"))
 }
 
@@ -48,7 +44,7 @@ async fn prepare_host(host: &str, link: &Connection, script: &str, limit: Durati
 mod tests {
     use super::*;
     use crate::transport::Output;
-    use crate::transport::fake::FakeConnection;
+    use crate::transport::tests::fake::FakeConnection;
 
     #[tokio::test]
     async fn leader_prepares_first_and_failing_hosts_are_reported() {

@@ -14,6 +14,14 @@ pub struct LockConflict {
     pub holder: LockHolder,
 }
 
+/// The failure of a script on a host.
+#[derive(Debug, thiserror::Error)]
+#[error("{host}: {cause}")]
+pub struct HostError {
+    pub host: String,
+    pub cause: String,
+}
+
 /// The reason why a run was aborted.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {

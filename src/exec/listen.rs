@@ -87,7 +87,7 @@ async fn wait_for_idle_timeout(last_line_at: &Mutex<Instant>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::local::LocalConnection;
+    use crate::transport::tests::local::LocalConnection;
 
     #[test]
     fn elapsed_time_starts_near_zero_and_increases() {

@@ -9,7 +9,7 @@ use super::batch::BatchStep;
 use super::batch::runner::BatchRunner;
 use super::batch::step_result::failure_message;
 use super::connections::RunConnections;
-use super::error::ApplyError;
+use super::error::{ApplyError, HostError};
 use super::event::{Event, EventSink};
 use super::lock::{self, ClusterLock, describe_holder, new_run_id};
 use crate::playbook::group::GroupId;
@@ -89,8 +89,9 @@ impl LockedHosts {
     }
 
     /// Runs `script` on `host` and returns its standard output. Any exit status but zero is an error.
-    pub async fn run_checked(&self, host: &str, script: &str, limit: Duration) -> Result<String, String> {
-        self.run(host, script, limit).await?.into_result()
+    pub async fn run_checked(&self, host: &str, script: &str, limit: Duration) -> Result<String, HostError> {
+        let result = self.run(host, script, limit).await.and_then(Output::into_result);
+        result.map_err(|cause| HostError { host: host.to_owned(), cause })
     }
 
     /// Runs `script` on `host` and returns its output. An error means that the outcome is unknown.

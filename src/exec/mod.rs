@@ -55,7 +55,7 @@ mod tests;
 
 pub(crate) use batch::compose::held_units;
 pub(crate) use deadline::Deadline;
-pub use error::{ApplyError, LockConflict};
+pub use error::{ApplyError, HostError, LockConflict};
 pub use event::{Event, EventSink, Outcome};
 pub use gather::{HostResults, classify_unreachable, connect, probe_all};
 pub use history::{PastRun, check_journal_formats, history, last_applied_inventory};

@@ -84,9 +84,7 @@ impl HostIdentity {
     pub fn interface_of(&self, address: &str) -> Option<&str> {
         self.interfaces.iter().find(|i| i.addresses.iter().any(|a| a == address)).map(|i| i.name.as_str())
     }
-}
 
-impl HostIdentity {
     /// Adds a disk from a `stat -f` row of the form `PATH FREE_BLOCKS BLOCK_SIZE INODES FREE_INODES
     /// BLOCKS`.
     pub(super) fn add_disk(&mut self, row: &str) {

@@ -6,28 +6,6 @@ use super::holder::{LockHolder, RunningBatch};
 use super::identity::HostIdentity;
 use super::rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};
 
-/// Chooses between duplicate rows of probe output for one key. The last row wins unless an earlier
-/// row is preferred.
-pub(super) trait RowPreference {
-    fn is_preferred(&self) -> bool {
-        false
-    }
-}
-
-impl RowPreference for PathFact {}
-impl RowPreference for UserFact {}
-impl RowPreference for String {}
-impl RowPreference for Vec<String> {}
-impl RowPreference for (u64, String) {}
-impl RowPreference for bool {}
-
-impl RowPreference for PackageFact {
-    /// A package has one row per architecture, and an installed row wins.
-    fn is_preferred(&self) -> bool {
-        self.is_installed()
-    }
-}
-
 /// Returns whether `line` is an error from `stat` or `sha256sum` other than a missing file.
 pub(super) fn is_read_error(line: &str) -> bool {
     (line.starts_with("stat: ") || line.starts_with("sha256sum: "))
@@ -115,9 +93,9 @@ fn unescape(text: &str) -> String {
     let mut plain = String::new();
     let mut chars = text.chars();
     while let Some(c) = chars.next() {
-        match (c, c == '\\') {
-            (_, true) => plain.extend(chars.next().map(|c| if c == 'n' { '\n' } else { c })),
-            (c, false) => plain.push(c),
+        match c {
+            '\\' => plain.extend(chars.next().map(|c| if c == 'n' { '\n' } else { c })),
+            _ => plain.push(c),
         }
     }
     plain

@@ -123,9 +123,7 @@ impl Facts {
         self.pending_restarts = newer.pending_restarts;
         self.ledger = newer.ledger;
         self.services.merge(newer.services);
-        if newer.lan.is_some() {
-            self.lan = newer.lan;
-        }
+        self.lan = newer.lan.or(self.lan.take());
         self.is_protected = newer.is_protected;
     }
 }

@@ -47,6 +47,15 @@ pub struct Needs {
 }
 
 impl Needs {
+    pub fn query(command: impl Into<String>) -> Self {
+        Self { queries: [command.into()].into(), ..Self::default() }
+    }
+
+    /// Returns these needs for each of the named hosts.
+    pub fn on(&self, hosts: &[&str]) -> BTreeMap<String, Self> {
+        hosts.iter().map(|host| ((*host).to_owned(), self.clone())).collect()
+    }
+
     pub fn add_path(&mut self, path: &str) {
         self.paths.insert(path.to_owned());
     }

@@ -5,9 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::lines::RowPreference;
 use super::needs::Needs;
-use super::rows::UnitFact;
+use super::rows::{PackageFact, UnitFact};
 use super::{Fact, Facts, lan, lines, unanswered_fact};
 use crate::facts::reading::{GETENT_STATUSES, LOOKUP_STATUSES, NOT_FOUND_STATUS, TIMED_OUT};
 
@@ -66,7 +65,7 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
         ledger: Some(ledger).filter(|text| !text.trim().is_empty()).map(str::to_owned),
         paths: parse_lookup_section(&needs.paths, get("paths"), path).into(),
         hashes: parse_lookup_section(&needs.hashes, get("hashes"), lines::parse_hash_row),
-        packages: parse_lookup_section(&needs.packages, get("packages"), lines::parse_package_row),
+        packages: parse_packages(&needs.packages, get("packages")),
         users: parse_keyed_section(&needs.users, get("users"), &GETENT_STATUSES, lines::parse_user_row),
         groups: parse_keyed_section(&needs.groups, get("groups"), &GETENT_STATUSES, lines::parse_group_row),
         sysctls: parse_lookup_section(&needs.sysctls, get("sysctls"), lines::parse_sysctl_row),
@@ -116,22 +115,18 @@ fn split_sections<'a>(text: &'a str, nonce: &str) -> BTreeMap<&'a str, OutputSec
 }
 
 /// Parses a section that has one row per key. A key without a row is absent only if the section
-/// completed without an error for that key.
-fn parse_keyed_section<K: Ord + for<'k> From<&'k String>, T: RowPreference>(
+/// completed without an error for that key. If a key has several rows, the last one wins.
+fn parse_keyed_section<K: Ord + for<'k> From<&'k String>, T>(
     keys: &BTreeSet<String>,
     section: Option<&OutputSection<'_>>,
     ok_statuses: &[i32],
-    parse_row: impl Fn(&str) -> Option<(String, T)>,
+    parse_row: impl FnMut(&str) -> Option<(String, T)>,
 ) -> BTreeMap<K, Fact<T>> {
     let Some(section) = section else {
         return keys.iter().map(|k| (k.into(), unanswered_fact())).collect();
     };
     let mut rows: BTreeMap<String, T> = BTreeMap::new();
-    for (key, value) in section.rows().filter_map(parse_row) {
-        if !rows.get(&key).is_some_and(RowPreference::is_preferred) {
-            rows.insert(key, value);
-        }
-    }
+    rows.extend(section.rows().filter_map(parse_row));
     let errors: Vec<&str> = section.rows().filter(|row| lines::is_read_error(row)).collect();
     let error_for = |key: &String| section.read_error(key, ok_statuses, &errors);
     let absent = |key: &String| error_for(key).map_or(Fact::Absent, Fact::Unreadable);
@@ -140,12 +135,27 @@ fn parse_keyed_section<K: Ord + for<'k> From<&'k String>, T: RowPreference>(
 
 /// Parses a probe section that has one row per key, and whose command exits with one of
 /// [`LOOKUP_STATUSES`] when it completes.
-fn parse_lookup_section<K: Ord + for<'k> From<&'k String>, T: RowPreference>(
+fn parse_lookup_section<K: Ord + for<'k> From<&'k String>, T>(
     keys: &BTreeSet<String>,
     section: Option<&OutputSection<'_>>,
-    parse_row: impl Fn(&str) -> Option<(String, T)>,
+    parse_row: impl FnMut(&str) -> Option<(String, T)>,
 ) -> BTreeMap<K, Fact<T>> {
     parse_keyed_section(keys, section, &LOOKUP_STATUSES, parse_row)
+}
+
+/// Parses `dpkg-query` output. A package has one row per architecture, and an installed row wins.
+fn parse_packages(
+    keys: &BTreeSet<String>,
+    section: Option<&OutputSection<'_>>,
+) -> BTreeMap<String, Fact<PackageFact>> {
+    let mut installed: BTreeSet<String> = BTreeSet::new();
+    parse_lookup_section(keys, section, |line| {
+        let (name, package) = lines::parse_package_row(line).filter(|(name, _)| !installed.contains(name))?;
+        if package.is_installed() {
+            installed.insert(name.clone());
+        }
+        Some((name, package))
+    })
 }
 
 /// Parses `systemctl show` output, which has one block per unit.

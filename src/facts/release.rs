@@ -15,7 +15,7 @@ pub type Version = (u32, u32);
 /// The contents of an operating system release's own package archive.
 #[derive(Debug, PartialEq, Eq)]
 pub struct OsRelease {
-    /// The name of the release, as [`Identity::system`] returns it and playbooks use it.
+    /// The name of the release, as [`HostIdentity::os_id`] returns it and playbooks use it.
     pub system: &'static str,
     /// The only major version of PostgreSQL in the archive.
     pub postgres: u32,

@@ -252,6 +252,19 @@ table! {
     }
 }
 
+impl Vip {
+    /// Returns each VIP that is set, with the path of its key.
+    pub(crate) fn addresses(&self) -> Vec<(&'static str, Ipv4Addr)> {
+        let keys = [
+            ("vip.database", self.database),
+            ("vip.ingress", self.ingress),
+            ("vip.kubernetes", self.kubernetes),
+            ("vip.edge", self.edge),
+        ];
+        keys.into_iter().filter_map(|(path, address)| Some((path, address?))).collect()
+    }
+}
+
 table! {
     /// `[packages]`
     Pinned {

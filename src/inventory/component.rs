@@ -15,17 +15,10 @@ pub struct Component {
 
 /// Returns all components in dependency order.
 pub fn components(tables: &Tables) -> Vec<Component> {
-    let built_in = BUILT_IN_COMPONENTS.iter().map(|(name, table, _)| Component {
-        name,
-        enabled: is_enabled(tables, name),
-        table,
-    });
-    let declared = tables.catalog.components().map(|component| Component {
-        name: component.name,
-        enabled: is_enabled(tables, component.name),
-        table: component.name,
-    });
-    built_in.chain(declared).collect()
+    let built_in = BUILT_IN_COMPONENTS.iter().map(|(name, table, _)| (*name, *table));
+    let declared = tables.catalog.components().map(|component| (component.name, component.name));
+    let all = built_in.chain(declared);
+    all.map(|(name, table)| Component { name, enabled: is_enabled(tables, name), table }).collect()
 }
 
 /// Returns the component that `role` belongs to. Most roles are named after their component.

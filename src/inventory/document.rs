@@ -13,7 +13,7 @@ use toml::de::{DeTable, DeValue};
 use super::check::RULES;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::problem::{MAX_PROBLEMS, Problem, Severity};
-use crate::base::span::Source;
+use crate::base::span::{Source, line_indices};
 use crate::inventory::product::dr::{is_region_file, region_files};
 
 use super::catalog::Catalog;
@@ -221,20 +221,10 @@ fn find_oversized(table: &DeTable<'_>, name: &str, depth: usize) -> Option<(Stri
 
 /// Rejects overlong lines, because later stages scan the whole line for each problem.
 fn check_line_lengths(source: &Arc<Source>) -> Option<Problem> {
-    let mut at = 0;
-    for line in source.text.split_inclusive('\n') {
-        if line.len() > MAX_LINE_BYTES {
-            let message = format!("a line is {} bytes long; the limit is {MAX_LINE_BYTES}", line.len());
-            let problem = Problem::error(source, "HAC-E005", at..at, message);
-            return Some(
-                problem.help(
-                    "check that this is the right file, and put each key and list item on its own line",
-                ),
-            );
-        }
-        at += line.len();
-    }
-    None
+    let (at, line) = line_indices(&source.text).find(|(_, line)| line.len() > MAX_LINE_BYTES)?;
+    let message = format!("a line is {} bytes long; the limit is {MAX_LINE_BYTES}", line.len());
+    let problem = Problem::error(source, "HAC-E005", at..at, message);
+    Some(problem.help("check that this is the right file, and put each key and list item on its own line"))
 }
 
 fn model(

@@ -9,6 +9,7 @@ use std::ops::Range;
 use toml_edit::{Array, Document, Value};
 
 use super::file::Inventory;
+use crate::base::span::line_of;
 
 /// Formats a `[[node]]` table.
 pub fn node_block(name: &str, address: Ipv4Addr, roles: &[String]) -> String {
@@ -50,8 +51,7 @@ impl Inventory {
         let start = text[..header.start].trim_end_matches([' ', '\t']).len();
         let values = table.get_values().into_iter().filter_map(|(_, value)| value.span());
         let last = values.map(|span| span.end).max().unwrap_or(header.end);
-        let end = text[last..].find('\n').map_or(text.len(), |at| last + at + 1);
-        Some(start..end)
+        Some(start..line_of(text, last).end)
     }
 }
 

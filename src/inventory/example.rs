@@ -18,13 +18,8 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         "virtual_router_id" => "51",
         "failover_priority" => "100",
         "connection_limit" => "10",
-        "port" => {
-            if table.starts_with("firewall.") {
-                "443"
-            } else {
-                "22"
-            }
-        }
+        "port" if table.starts_with("firewall.") => "443",
+        "port" => "22",
         "data" | "dataset" => "\"/srv/data\"",
         "geoip_database" => "\"/var/lib/GeoIP/GeoLite2-Country.mmdb\"",
         "hostname" => "\"app.example.org\"",

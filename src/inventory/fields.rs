@@ -5,7 +5,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::key::Key;
+use super::key::{Key, join_path};
 use super::reader::{Node, Reader};
 use super::value::Value;
 use super::{example, suggest};
@@ -31,10 +31,6 @@ impl<'a, 't> Fields<'a, 't> {
         Self { table, header, path: path.to_owned(), keys, reader }
     }
 
-    fn join(&self, key: &str) -> String {
-        if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) }
-    }
-
     pub(crate) fn get<T: Value>(&mut self, key: &str, default: T) -> T {
         if self.table.contains_key(key) {
             return self.read(key, T::read).unwrap_or(default);
@@ -48,7 +44,7 @@ impl<'a, 't> Fields<'a, 't> {
         key: &str,
         read: impl FnOnce(Node<'_, '_>, &str, &mut Reader) -> Option<V>,
     ) -> Option<V> {
-        let path = self.join(key);
+        let path = join_path(&self.path, key);
         let value = self.table.get(key)?;
         self.reader.record_span(&path, value.span());
         read(value, &path, self.reader)

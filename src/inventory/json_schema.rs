@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::example;
-use super::key::Key;
+use super::key::{Key, join_path};
 use super::schema::Schema;
 use super::time_count::OR_A_DURATION;
 
@@ -25,7 +25,7 @@ impl Schema {
     }
 
     fn property(&self, table: &str, key: &Key) -> Value {
-        let path = if table.is_empty() { key.name.to_owned() } else { format!("{table}.{}", key.name) };
+        let path = join_path(table, key.name);
         let inner = self.is_table(&path).then(|| self.object(&path));
         let mut property = match (inner, key.expects) {
             // A list of tables with one entry may be written as `[name]` instead of `[[name]]`.

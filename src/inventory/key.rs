@@ -11,3 +11,8 @@ pub struct Key {
     /// Returns true if the key accepts a value given in TOML syntax.
     pub accepts: fn(&str) -> bool,
 }
+
+/// Returns the dotted path of `key` in `table`. The top level has the empty name.
+pub(super) fn join_path(table: &str, key: &str) -> String {
+    if table.is_empty() { key.to_owned() } else { format!("{table}.{key}") }
+}

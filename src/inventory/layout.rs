@@ -8,6 +8,8 @@ use std::ops::Range;
 
 use toml_edit::{Document, Item, Key, Table, Value};
 
+use crate::base::span::line_of;
+
 /// The column at which trailing comments start, if the line is short enough.
 const COMMENT_COLUMN: usize = 34;
 
@@ -120,7 +122,7 @@ fn collect_statements(text: &str, item: &Item, statements: &mut Statements) {
         }
         Item::Value(value) => {
             let span = value.span().unwrap_or_default();
-            let start = line_start(text, span.start);
+            let start = line_of(text, span.start).start;
             let head = format_key(text[start..span.start].trim_end().trim_end_matches('='));
             let row = Row { head, value: Some(format_value(text, value)), ..Row::default() };
             statements.insert(start, (row, span.end));
@@ -135,15 +137,11 @@ fn collect_table(text: &str, table: &Table, (open, close): (&str, &str), stateme
     if let Some(span) = header {
         let key = format_key(&text[span.start + open.len()..span.end - close.len()]);
         let row = Row { head: format!("{open}{key}{close}"), ..Row::default() };
-        statements.insert(line_start(text, span.start), (row, span.end));
+        statements.insert(line_of(text, span.start).start, (row, span.end));
     }
     for (_, item) in table {
         collect_statements(text, item, statements);
     }
-}
-
-fn line_start(text: &str, offset: usize) -> usize {
-    text[..offset].rfind('\n').map_or(0, |at| at + 1)
 }
 
 /// Normalises the spaces and quotes in a key, which may be dotted.

@@ -32,8 +32,7 @@ pub(super) fn redact(text: &str) -> (String, Vec<LiteralSecret>) {
 }
 
 fn is_built_in_key(table: &str, key: &str) -> bool {
-    let mut tables = Catalog::built_in().schema().tables();
-    tables.any(|(name, keys)| name == table && keys.iter().any(|known| known.name == key))
+    Catalog::built_in().schema().keys(table).iter().any(|known| known.name == key)
 }
 
 #[cfg(test)]

@@ -8,7 +8,6 @@ use super::document;
 use super::file::Inventory;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::problem::{Problem, Problems, Severity};
-use crate::base::span::Source;
 
 /// Reads an inventory that may have errors. Returns the readable part, which holds the warnings, and all
 /// errors.
@@ -26,8 +25,7 @@ pub fn examine_skipping(
     match plain_file::read_prefix(path, MAX_FILE_BYTES) {
         Ok(bytes) => split_warnings(document::read(&name, &bytes, catalog, skipped)),
         Err(error) => {
-            let source = Source::new(name.as_str(), "");
-            let problem = Problem::error(&source, "HAC-E004", 0..0, format!("cannot read {name}: {error}"))
+            let problem = Problem::unread(name, &error)
                 .help("create an inventory with `hacluster init`, or select one with --file FILE");
             (None, vec![problem])
         }

@@ -8,7 +8,7 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::base::problem::{MAX_PROBLEMS, Problem};
-use crate::base::span::Source;
+use crate::base::span::{Source, line_of};
 
 use super::schema::{self, Schema};
 use super::value::invalid::InvalidValue;
@@ -110,7 +110,7 @@ impl Reader {
             format!("is read as a table: {name} contains a dot and must be quoted"),
         )
         .help(format!("write \"{name}\" = {raw}"));
-        let line = self.source.text[..value.span().start].rfind('\n').map_or(0, |at| at + 1);
+        let line = line_of(&self.source.text, value.span().start).start;
         let start = self.source.text[line..].find(|c: char| !c.is_whitespace()).map_or(line, |at| line + at);
         self.reject_value(invalid, start..value.span().end, path);
     }

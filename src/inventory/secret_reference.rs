@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::file::Inventory;
+use super::key::join_path;
 use crate::inventory::product::app::DockerApp;
 use crate::inventory::product::ingress::Certificate;
 use crate::inventory::product::postgres::objects::{PostgresUser, default_password_name};
@@ -39,9 +40,7 @@ impl Inventory {
             })
             .collect()
     }
-}
 
-impl Inventory {
     /// Returns the required secrets that are issued externally, which hacluster cannot generate.
     pub fn secrets_given(&self) -> Vec<SecretReference> {
         let (ingress, tunnel) = (&self.ingress, self.cloudflare.enabled.on());
@@ -116,11 +115,7 @@ fn collect_references(path: &str, value: &Value, found: &mut Vec<(String, String
         }
         Value::Object(map) if map.get("enabled") != Some(&Value::Bool(false)) => {
             for (key, value) in map {
-                collect_references(
-                    &if path.is_empty() { key.clone() } else { format!("{path}.{key}") },
-                    value,
-                    found,
-                );
+                collect_references(&join_path(path, key), value, found);
             }
         }
         _ => {}

@@ -1,6 +1,6 @@
 //! Suggestions for unknown keys, tables and values.
 
-use super::key::Key;
+use super::key::{Key, join_path};
 use super::schema::Schema;
 
 /// Names that other tools use, each with hacluster's name. A dotted name is a key in a table.
@@ -117,7 +117,7 @@ pub(super) fn unknown(
 
 /// Returns a key as it is written: as a header if it is a table.
 pub(super) fn styled(schema: &Schema, table: &str, key: &str) -> String {
-    let path = if table.is_empty() { key.to_owned() } else { format!("{table}.{key}") };
+    let path = join_path(table, key);
     if table.is_empty() || schema.is_table(&path) { schema.bracketed(&path) } else { key.to_owned() }
 }
 

@@ -43,7 +43,8 @@ pub fn describe_effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec
     }
     messages.extend(RESTART_PREDICTOR.describe_setting_restarts(plan, resources, view));
     messages.extend(member_removal::describe_removals(plan, resources, view));
-    messages.extend(package_updates::describe_updates(plan, resources, view));
+    messages.extend(package_updates::describe_package_updates(plan));
+    messages.extend(package_updates::describe_guest_restarts(plan, resources, view));
     messages.extend(describe_client_impact(plan, resources));
     if reloads > 0 {
         messages.push(format!("units that reload their configuration without a restart: {reloads}"));

@@ -119,7 +119,7 @@ impl Planner<'_> {
 
     /// Returns a plan with only the changes that are not in `excluded`, and recomputes its effects.
     pub fn filter_plan(&self, plan: &Plan, excluded: &ExcludedChanges, view: &View) -> Plan {
-        let kept = plan.changes().filter(|a| !excluded.contains_key(&a.index));
+        let kept = plan.selected_changes(excluded);
         let mut rest =
             Plan { assessments: kept.cloned().collect(), deferred: plan.deferred.clone(), ..Plan::default() };
         rest.effects = describe_effects(&rest, self.resources, view);

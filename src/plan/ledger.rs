@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value as Json;
 use sha2::Sha256;
 
 use crate::facts::Facts;
@@ -89,10 +90,10 @@ impl LedgerHeader {
 pub struct OwnedResource {
     /// The resource kind, reduced to the fields that its removal needs.
     #[serde(serialize_with = "serialize_kind", deserialize_with = "deserialize_kind")]
-    pub kind: serde_json::Value,
+    pub kind: Json,
     pub playbook: String,
     /// Whether the resource existed before hacluster managed it. If so, it is never removed.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub before: bool,
     /// The runtime value of a sysctl before hacluster set it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -109,58 +110,50 @@ pub struct OwnedResource {
 
 /// The step keys that a ledger stores under another name: the table, the stored name and the name in
 /// playbooks. Keeping the stored names lets earlier releases read the ledger.
-const STORED_KEYS: [(&[&str], &str, &str); 8] = [
-    (&["certificate"], "renew", "renew_before_days"),
-    (&["download"], "replaces", "overwrite"),
-    (&["link"], "replaces", "overwrite"),
-    (&["unit"], "patience", "health_timeout"),
-    (&["unit"], "reads", "config_files"),
-    (&["unit", "live"], "ask", "command"),
-    (&["unit", "live"], "form", "format"),
-    (&["unit", "live"], "holds", "expect"),
+const STORED_KEYS: [(&str, &str, &str); 8] = [
+    ("certificate", "renew", "renew_before_days"),
+    ("download", "replaces", "overwrite"),
+    ("link", "replaces", "overwrite"),
+    ("unit", "patience", "health_timeout"),
+    ("unit", "reads", "config_files"),
+    ("unit.live", "ask", "command"),
+    ("unit.live", "form", "format"),
+    ("unit.live", "holds", "expect"),
 ];
 
-fn serialize_kind<S: Serializer>(kind: &serde_json::Value, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_kind<S: Serializer>(kind: &Json, serializer: S) -> Result<S::Ok, S::Error> {
     let mut kind = kind.clone();
     for (table, stored, current) in STORED_KEYS {
-        rename_key(&mut kind, table, current, stored);
+        rename_key(&mut kind, &format!("{table}.{current}"), stored);
     }
     kind.serialize(serializer)
 }
 
-fn deserialize_kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<serde_json::Value, D::Error> {
-    let mut kind = serde_json::Value::deserialize(deserializer)?;
+fn deserialize_kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Json, D::Error> {
+    let mut kind = Json::deserialize(deserializer)?;
     for (table, stored, current) in STORED_KEYS {
-        rename_key(&mut kind, table, stored, current);
+        rename_key(&mut kind, &format!("{table}.{stored}"), current);
     }
     Ok(kind)
 }
 
-/// Renames a key of the table at `path`, or of each table in the list at `path`.
-fn rename_key(value: &mut serde_json::Value, path: &[&str], from: &str, to: &str) {
-    match (value, path.split_first()) {
-        (serde_json::Value::Array(items), _) => {
-            for item in items {
-                rename_key(item, path, from, to);
+/// Renames the key at the dotted `path`. A `*` matches every key, and a path through a list applies to every
+/// item.
+pub(super) fn rename_key(value: &mut Json, path: &str, new: &str) {
+    match (value, path.split_once('.')) {
+        (Json::Array(items), _) => items.iter_mut().for_each(|item| rename_key(item, path, new)),
+        (Json::Object(table), Some((name, rest))) => {
+            for (_, value) in table.iter_mut().filter(|(key, _)| name == "*" || *key == name) {
+                rename_key(value, rest, new);
             }
         }
-        (serde_json::Value::Object(table), Some((name, rest))) => {
-            if let Some(inner) = table.get_mut(*name) {
-                rename_key(inner, rest, from, to);
-            }
-        }
-        (serde_json::Value::Object(table), None) => {
-            if let Some(moved) = table.remove(from) {
-                table.insert(to.to_owned(), moved);
+        (Json::Object(table), None) => {
+            if let Some(value) = table.remove(path) {
+                table.insert(new.to_owned(), value);
             }
         }
         _ => {}
     }
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's form")]
-fn is_false(value: &bool) -> bool {
-    !value
 }
 
 impl OwnedResource {
@@ -260,13 +253,13 @@ impl Ledger {
 }
 
 /// Returns every leaf value of the inventory, keyed by its dotted name.
-pub fn flatten(context: &serde_json::Value) -> BTreeMap<String, String> {
+pub fn flatten(context: &Json) -> BTreeMap<String, String> {
     let mut flat = BTreeMap::new();
     flatten_into("", context, &mut flat);
     flat
 }
 
-fn flatten_into(prefix: &str, value: &serde_json::Value, flat: &mut BTreeMap<String, String>) {
+fn flatten_into(prefix: &str, value: &Json, flat: &mut BTreeMap<String, String>) {
     let Some(map) = value.as_object() else {
         flat.insert(prefix.to_owned(), value.to_string());
         return;

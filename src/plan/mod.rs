@@ -120,23 +120,6 @@ impl Plan {
         let is_reachable = |id: &&String| !newer.deferred.contains_key(*id);
         old.keys().chain(new.keys()).filter(is_reachable).find(|id| old.get(*id) != new.get(*id)).cloned()
     }
-
-    /// Returns four counts: the resources to add, to change and to remove, and the resources whose change is
-    /// known only during the apply.
-    pub fn counts(&self) -> [usize; 4] {
-        let mut counts = [0; 4];
-        for assessment in self.changes() {
-            let slot = match assessment.change {
-                Change::Forget(_) => continue,
-                Change::Create(_) => 0,
-                Change::Update(_) | Change::Unreadable(_) | Change::Refused(_) | Change::None => 1,
-                Change::Remove => 2,
-                Change::Late(_) => 3,
-            };
-            counts[slot] += 1;
-        }
-        counts
-    }
 }
 
 #[cfg(test)]

@@ -53,15 +53,10 @@ pub(crate) fn restart_cause_suffix<'a>(restarting: impl Iterator<Item = &'a Asse
     if names.is_empty() { String::new() } else { format!(" for an update of {}", names.join(", ")) }
 }
 
-/// Describes the packages that are updated while their servers run, and the restarts of units that
-/// follow a group's rolling order without being members of the group.
-pub(super) fn describe_updates(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
-    describe_package_updates(plan).into_iter().chain(describe_guest_restarts(plan, resources, view)).collect()
-}
-
-fn describe_package_updates(plan: &Plan) -> Option<String> {
+/// Describes the packages that are updated while their servers run.
+pub(super) fn describe_package_updates(plan: &Plan) -> Option<String> {
     let mut host_counts: BTreeMap<String, usize> = BTreeMap::new();
-    for assessment in plan.changes().filter(|a| matches!(a.kind, Kind::Package(_))) {
+    for assessment in plan.changes() {
         let Change::Update(fields) = &assessment.change else { continue };
         let version = |field: &&FieldChange| field.name == Package::VERSION && !field.from.is_empty();
         if let (Kind::Package(package), Some(field)) = (&assessment.kind, fields.iter().find(version)) {
@@ -80,7 +75,8 @@ fn describe_package_updates(plan: &Plan) -> Option<String> {
     })
 }
 
-fn describe_guest_restarts(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
+/// Describes the restarts of units that follow a group's rolling order without being members of the group.
+pub(super) fn describe_guest_restarts(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
     let mut units: BTreeMap<(String, GroupId), Vec<&Assessment>> = BTreeMap::new();
     for assessment in plan.changes().filter(|a| a.has_pending_restart()) {
         let resource = &resources[assessment.index];

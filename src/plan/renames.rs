@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 use crate::base::wildcard;
 use crate::inventory::alias::{Aliases, Scope};
-use crate::plan::ledger::Ledger;
+use crate::plan::ledger::{Ledger, rename_key};
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::Kind;
 
@@ -145,23 +145,6 @@ fn was_named_after_step(resource: &Resource, all: &[Resource]) -> bool {
     matches!(resource.kind, Kind::Command(_) | Kind::Assert(_) | Kind::Wait(_))
         && !has_step_name(resource)
         && !all.iter().any(has_step_name)
-}
-
-fn rename_key(value: &mut Json, path: &str, new: &str) {
-    match (value, path.split_once('.')) {
-        (Json::Array(items), _) => items.iter_mut().for_each(|item| rename_key(item, path, new)),
-        (Json::Object(table), Some((name, rest))) => {
-            for (_, value) in table.iter_mut().filter(|(key, _)| name == "*" || *key == name) {
-                rename_key(value, rest, new);
-            }
-        }
-        (Json::Object(table), None) => {
-            if let Some(value) = table.remove(path) {
-                table.insert(new.to_owned(), value);
-            }
-        }
-        _ => {}
-    }
 }
 
 #[cfg(test)]

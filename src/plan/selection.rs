@@ -104,7 +104,7 @@ impl Selection {
     /// Returns the reason why `resource` must not change on `host`, even if a selected change
     /// depends on it.
     pub fn exclusion_reason(&self, resource: &Resource, host: &str) -> Option<String> {
-        if self.hosts.as_ref().is_some_and(|hosts| !hosts.contains(host)) {
+        if !self.includes_host(host) {
             return Some(format!("{host} was not selected with --on"));
         }
         if self.saved.as_ref().is_some_and(|saved| !saved.contains(&*resource.id)) {

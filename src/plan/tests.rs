@@ -12,6 +12,25 @@ use crate::playbook::resource::{FieldChange, Fields, Kind};
 use crate::secrets::Secrets;
 use crate::secrets::secret::Secret;
 
+impl Plan {
+    /// Returns four counts: the resources to add, to change and to remove, and the resources whose change is
+    /// known only during the apply.
+    pub(crate) fn counts(&self) -> [usize; 4] {
+        let mut counts = [0; 4];
+        for assessment in self.changes() {
+            let slot = match assessment.change {
+                Change::Forget(_) => continue,
+                Change::Create(_) => 0,
+                Change::Update(_) | Change::Unreadable(_) | Change::Refused(_) | Change::None => 1,
+                Change::Remove => 2,
+                Change::Late(_) => 3,
+            };
+            counts[slot] += 1;
+        }
+        counts
+    }
+}
+
 fn assessment(kind: Value, change: Change) -> Assessment {
     let kind: Kind = serde_json::from_value(kind).unwrap();
     Assessment::new(0, format!("a/{}", kind.label()).into(), "a", kind, change)
@@ -82,7 +101,7 @@ fn package_update_is_reported_only_if_a_version_was_installed() {
         let field = FieldChange { name: name.into(), from: from.into(), to: "2".into() };
         let package = assessment(json!({ "package": { "name": "b" } }), Change::Update(vec![field]));
         let plan = Plan { assessments: vec![package], ..Plan::default() };
-        package_updates::describe_updates(&plan, &[], &crate::facts::View::default()).join("")
+        package_updates::describe_package_updates(&plan).unwrap_or_default()
     };
     assert!(effect("version", "1").ends_with("no automatic restart: b 1 -> 2 on 1 node"));
     assert_eq!((effect("version", "").as_str(), effect("installed", "1").as_str()), ("", ""));

@@ -16,38 +16,32 @@ const MAX_STEPS: usize = 500;
 pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
     let mut problems = Vec::new();
     if let Some(step) = steps.get(MAX_STEPS) {
-        return vec![too_many_steps(step)];
+        let message = format!("the playbook exceeds the limit of {MAX_STEPS} steps");
+        return vec![step.problem("HAC-E005", message).help("split the steps into several playbooks")];
     }
     for (index, step) in steps.iter().enumerate() {
         let source = &step.location.source;
         if let Some(first) = steps[..index].iter().find(|s| s.name == step.name) {
             problems.push(
-                Problem::error(
-                    source,
-                    "HAC-E085",
-                    step.location.span.clone(),
-                    format!("two steps are named {:?}", step.name),
-                )
-                .also(first.location.span.clone(), "first defined here")
-                .help("give each step of a playbook a unique name"),
+                step.problem("HAC-E085", format!("two steps are named {:?}", step.name))
+                    .also(first.location.span.clone(), "first defined here")
+                    .help("give each step of a playbook a unique name"),
             );
         }
-        for (name, span) in step.after.iter().chain(&step.after_all).chain(&step.needs).chain(&step.notify) {
-            let names = || steps.iter().map(|s| s.name.as_str()).collect::<Vec<_>>().join(", ");
+        for reference in step.after.iter().chain(&step.after_all).chain(&step.needs).chain(&step.notify) {
+            let name = reference.get_ref();
             if !steps.iter().any(|s| &s.name == name) {
-                let help = match nearest(name, steps.iter().map(|s| s.name.as_str())) {
-                    Some(near) => format!("did you mean \"{near}\"?"),
-                    None => format!("available steps: {}", names()),
-                };
+                let help = suggest(name, "steps", steps.iter().map(|s| s.name.as_str()));
                 let message = format!("no step is named {name:?}");
-                problems.push(Problem::error(source, "HAC-E043", span.clone(), message).help(help));
+                problems.push(Problem::error(source, "HAC-E043", reference.span(), message).help(help));
             }
         }
-        for (name, span) in &step.notify {
+        for reference in &step.notify {
+            let name = reference.get_ref();
             if steps.iter().any(|s| &s.name == name && !matches!(s.kind, StepKind::One(Kind::Unit(_)))) {
                 let message = format!("cannot notify step {name:?}: it is not a unit");
                 let help = "notify a `unit` step; its `on_change` selects a restart or a reload";
-                problems.push(Problem::error(source, "HAC-E086", span.clone(), message).help(help));
+                problems.push(Problem::error(source, "HAC-E086", reference.span(), message).help(help));
             }
         }
     }
@@ -55,10 +49,12 @@ pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
     problems
 }
 
-fn too_many_steps(step: &Step) -> Problem {
-    let message = format!("the playbook exceeds the limit of {MAX_STEPS} steps");
-    let problem = Problem::error(&step.location.source, "HAC-E005", step.location.span.clone(), message);
-    problem.help("split the steps into several playbooks")
+/// Returns the hint for an unknown name: the nearest of the `known` names, or else all of them.
+pub(super) fn suggest<'a>(name: &str, plural: &str, known: impl Iterator<Item = &'a str> + Clone) -> String {
+    match nearest(name, known.clone()) {
+        Some(near) => format!("did you mean \"{near}\"?"),
+        None => format!("available {plural}: {}", known.collect::<Vec<_>>().join(", ")),
+    }
 }
 
 /// Checks that each playbook runs on a known role, because its steps would otherwise never run. A
@@ -77,10 +73,7 @@ pub(super) fn check_roles(playbooks: &[Playbook]) -> Vec<Problem> {
     let problem = |playbook: &Playbook| {
         let message = format!("the playbook runs on the unknown role {:?}", playbook.on);
         let problem = Problem::error(&playbook.source, "HAC-E043", playbook.on_span.clone(), message);
-        problem.help(match nearest(&playbook.on, known.iter().copied()) {
-            Some(near) => format!("did you mean \"{near}\"?"),
-            None => format!("available roles: {}", known.join(", ")),
-        })
+        problem.help(suggest(&playbook.on, "roles", known.iter().copied()))
     };
     unknown.map(problem).collect()
 }
@@ -89,7 +82,7 @@ pub(super) fn check_roles(playbooks: &[Playbook]) -> Vec<Problem> {
 /// its initial members together.
 fn rolling_with_limit(step: &Step) -> Problem {
     let message = format!("step {:?} cannot have both `rolling` and `limit`", step.name);
-    Problem::error(&step.location.source, "HAC-E095", step.location.span.clone(), message)
+    step.problem("HAC-E095", message)
         .help("remove the concurrency limit, because a replicated group always changes one member at a time")
 }
 
@@ -99,10 +92,7 @@ pub(super) fn check_references(playbooks: &[Playbook]) -> Vec<Problem> {
     let unknown = |(playbook, name, span): (&Playbook, &String, &Range<usize>)| {
         let message = format!("no playbook is named {name:?}");
         let problem = Problem::error(&playbook.source, "HAC-E043", span.clone(), message);
-        problem.help(match nearest(name, names()) {
-            Some(near) => format!("did you mean \"{near}\"?"),
-            None => format!("available playbooks: {}", names().collect::<Vec<_>>().join(", ")),
-        })
+        problem.help(suggest(name, "playbooks", names()))
     };
     let needs = playbooks.iter().flat_map(|playbook| {
         playbook.needs.iter().zip(&playbook.need_spans).map(move |(name, span)| (playbook, name, span))

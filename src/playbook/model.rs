@@ -11,6 +11,7 @@ use toml::Spanned;
 use super::data::DataDeclaration;
 use super::monitoring::Monitoring;
 use super::output::OutputDeclaration;
+use crate::base::problem::Problem;
 use crate::base::shared::Shared;
 use crate::base::span::{Source, SourceLocation};
 use crate::facts::group_member::GroupCommands;
@@ -33,12 +34,12 @@ pub struct Playbook {
     pub need_spans: Vec<Range<usize>>,
     /// Whether dependent playbooks wait until this playbook has been attempted on all nodes.
     pub barrier: bool,
-    pub when: Option<(String, Range<usize>)>,
+    pub when: Option<Spanned<String>>,
     pub group: Option<GroupId>,
     pub group_span: Range<usize>,
-    pub each: Option<(String, Range<usize>)>,
+    pub each: Option<Spanned<String>>,
     /// A template with instructions for the operator, which `explain` prints.
-    pub manual_steps: Option<(String, Range<usize>)>,
+    pub manual_steps: Option<Spanned<String>>,
     pub source: Arc<Source>,
     pub span: Range<usize>,
     /// The patch files that were applied to its steps.
@@ -47,12 +48,13 @@ pub struct Playbook {
 }
 
 /// The parts of a playbook outside its header. For a built-in playbook, they are parsed on first use.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Body {
     pub(super) steps: Vec<Step>,
     pub(super) group: Option<Spanned<GroupCommands>>,
     pub(super) diagnoses: Vec<Diagnosis>,
-    pub(super) outputs: Vec<OutputDeclaration>,
+    /// Each output, with the playbook or patch that declares it.
+    pub(super) outputs: Vec<(OutputDeclaration, Arc<Source>)>,
     pub(super) data: Vec<Spanned<DataDeclaration>>,
     pub(super) monitoring: Monitoring,
     pub(super) aliases: Aliases,
@@ -82,7 +84,7 @@ impl Playbook {
         &self.body.diagnoses
     }
 
-    pub fn outputs(&self) -> &[OutputDeclaration] {
+    pub fn outputs(&self) -> &[(OutputDeclaration, Arc<Source>)] {
         &self.body.outputs
     }
 
@@ -112,14 +114,14 @@ pub struct Step {
     pub phase: Phase,
     /// The steps that run before this step. A run-once step of a group proceeds even if they failed on some
     /// members.
-    pub after: Vec<(String, Range<usize>)>,
+    pub after: Vec<Spanned<String>>,
     /// The steps that must have succeeded on this node, and have been attempted on all others.
-    pub after_all: Vec<(String, Range<usize>)>,
+    pub after_all: Vec<Spanned<String>>,
     /// The steps that must succeed before this step runs. A run-once step requires their success on every
     /// node.
-    pub needs: Vec<(String, Range<usize>)>,
-    pub notify: Vec<(String, Range<usize>)>,
-    pub when: Option<(String, Range<usize>)>,
+    pub needs: Vec<Spanned<String>>,
+    pub notify: Vec<Spanned<String>>,
+    pub when: Option<Spanned<String>>,
     pub rolling: bool,
     pub once: Option<Once>,
     /// Whether the node rolls the change back unless a new SSH connection succeeds.
@@ -129,11 +131,18 @@ pub struct Step {
     /// The entry of `[limits]` that caps how many nodes run steps with this limit at the same time.
     pub limit: Option<ArcStr>,
     /// An expression for the list of items, which overrides the playbook's `each`.
-    pub each: Option<(String, Range<usize>)>,
+    pub each: Option<Spanned<String>>,
     /// Whether the step runs once per item, because an `each` applies and the step refers to `it`.
     pub uses_item: bool,
     pub kind: StepKind,
     pub location: Shared<SourceLocation>,
+}
+
+impl Step {
+    /// Returns an error that points at this step.
+    pub(super) fn problem(&self, code: &'static str, message: String) -> Problem {
+        Problem::error(&self.location.source, code, self.location.span.clone(), message)
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]

@@ -7,16 +7,16 @@ use serde::Deserialize;
 use toml::Spanned;
 use toml::de::DeTable;
 
-use super::check::check_steps;
+use super::check::{check_steps, suggest};
 use super::model::{Body, Playbook, ReadBody, Step};
-use super::output::RawOutput;
+use super::output::OutputDeclaration;
 use super::read::{RawStep, read_step};
 use super::step_tables::{ComponentResources, deserialize_with_steps};
 use super::unit_files::add_file_steps;
 use crate::base::problem::{Problem, Problems};
 use crate::base::span::{Source, SourceLocation};
 use crate::inventory::alias::{Aliases, Scope, upgrade_playbook};
-use crate::inventory::{document, nearest};
+use crate::inventory::document;
 
 const CODE: &str = "HAC-E150";
 
@@ -29,7 +29,7 @@ struct Document {
     #[serde(default)]
     replace: Vec<Spanned<RawStep>>,
     #[serde(default)]
-    output: Vec<RawOutput>,
+    output: Vec<OutputDeclaration>,
 }
 
 #[derive(Deserialize)]
@@ -55,7 +55,7 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
     let target = &document.patch.playbook;
     let Some(index) = playbooks.iter().position(|playbook| playbook.name == *target.get_ref()) else {
         let message = format!("cannot patch {:?}: no playbook has that name", target.get_ref());
-        let hint = suggest(target.get_ref(), &playbooks.iter().map(|one| &*one.name).collect::<Vec<_>>());
+        let hint = suggest(target.get_ref(), "names", playbooks.iter().map(|one| one.name.as_str()));
         return Err(Problem::error(source, CODE, target.span(), message).help(hint).into());
     };
     let playbook = &mut playbooks[index];
@@ -72,17 +72,9 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
     let Editor { steps, problems, .. } = editor;
     Problems::check(problems)?;
     Problems::check(check_steps(&steps))?;
-    let added = document.output.into_iter().map(|raw| raw.declared_in(source));
+    let added = document.output.into_iter().map(|output| (output, Arc::clone(source)));
     let outputs = playbook.outputs().iter().cloned().chain(added).collect();
-    let body = Body {
-        steps,
-        outputs,
-        group: playbook.body.group.clone(),
-        diagnoses: playbook.diagnoses().to_vec(),
-        data: playbook.data().to_vec(),
-        monitoring: playbook.monitoring().clone(),
-        aliases: playbook.body.aliases.clone(),
-    };
+    let body = Body { steps, outputs, ..Body::clone(&playbook.body) };
     playbook.body = Arc::new(LazyLock::new(Box::new(|| body) as ReadBody));
     playbook.patches.push(Arc::clone(source));
     Ok(())
@@ -112,13 +104,8 @@ impl Editor<'_> {
         let mut steps: Vec<Step> =
             read.filter_map(|step| step.map_err(|problem| self.problems.push(problem)).ok()).collect();
         for step in &mut steps {
-            for (name, _) in step
-                .after
-                .iter_mut()
-                .chain(&mut step.after_all)
-                .chain(&mut step.needs)
-                .chain(&mut step.notify)
-            {
+            let references = [&mut step.after, &mut step.after_all, &mut step.needs, &mut step.notify];
+            for name in references.into_iter().flatten().map(Spanned::get_mut) {
                 *name = self.current_name(name);
             }
         }
@@ -156,12 +143,12 @@ impl Editor<'_> {
         let is_original = |step: &&mut Step| Arc::ptr_eq(&step.location.source, &self.playbook.source);
         for step in self.steps.iter_mut().filter(is_original) {
             // A step that waited for the removed step still waits for that step's predecessors.
-            if step.after.iter().chain(&step.needs).any(|(other, _)| *other == *removed.name) {
+            if step.after.iter().chain(&step.needs).any(|other| *other.get_ref() == *removed.name) {
                 step.after.extend(removed.after.iter().cloned());
                 step.needs.extend(removed.needs.iter().cloned());
             }
             for references in [&mut step.after, &mut step.after_all, &mut step.needs, &mut step.notify] {
-                references.retain(|(other, _)| *other != *removed.name);
+                references.retain(|other| *other.get_ref() != *removed.name);
             }
         }
     }
@@ -171,7 +158,7 @@ impl Editor<'_> {
         let Some(index) = self.steps.iter().position(|step| step.name == name) else {
             let message =
                 format!("cannot {action} {name:?}: playbook {} has no such step", self.playbook.name);
-            let hint = suggest(name, &self.steps.iter().map(|step| &*step.name).collect::<Vec<_>>());
+            let hint = suggest(name, "names", self.steps.iter().map(|step| step.name.as_str()));
             self.refuse(span, message, &hint);
             return None;
         };
@@ -186,12 +173,5 @@ impl Editor<'_> {
 
     fn refuse(&mut self, span: Range<usize>, message: String, hint: &str) {
         self.problems.push(Problem::error(self.source, CODE, span, message).help(hint));
-    }
-}
-
-fn suggest(name: &str, known: &[&str]) -> String {
-    match nearest(name, known.iter().copied()) {
-        Some(near) => format!("did you mean \"{near}\"?"),
-        None => format!("available names: {}", known.join(", ")),
     }
 }

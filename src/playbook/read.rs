@@ -1,7 +1,6 @@
 //! Parsing of a playbook's header, steps, diagnoses and outputs. Every error has a source location.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use arcstr::ArcStr;
@@ -14,7 +13,7 @@ use super::dashboard::Dashboard;
 use super::data::{self, DataDeclaration};
 use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
 use super::monitoring::{Alert, Monitoring, Target};
-use super::output::RawOutput;
+use super::output::OutputDeclaration;
 use super::step_aliases;
 use super::step_tables::{ComponentResources, deserialize_with_steps};
 use super::unit_files::add_file_steps;
@@ -58,7 +57,7 @@ struct Document {
     #[serde(default)]
     diagnosis: Vec<Spanned<Diagnosis>>,
     #[serde(default)]
-    output: Vec<RawOutput>,
+    output: Vec<OutputDeclaration>,
     #[serde(default)]
     data: Vec<Spanned<DataDeclaration>>,
     #[serde(default)]
@@ -161,11 +160,6 @@ macro_rules! raw_step {
 }
 each_kind!(raw_step);
 
-fn spanned(text: Text) -> (String, Range<usize>) {
-    let span = text.span();
-    (text.into_inner(), span)
-}
-
 pub(super) fn read_playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
     let (header, body) = parse_document(source)?;
     Ok(assemble(header, Box::new(|| body), source))
@@ -210,7 +204,7 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
     problems.extend(data::check(&document.data, source));
     Problems::check(problems)?;
     let diagnoses = document.diagnosis.into_iter().map(Spanned::into_inner).collect();
-    let outputs = document.output.into_iter().map(|raw| raw.declared_in(source)).collect();
+    let outputs = document.output.into_iter().map(|output| (output, Arc::clone(source))).collect();
     let Document { group, data, .. } = document;
     Ok((document.playbook, Body { steps, group, diagnoses, outputs, data, monitoring, aliases }))
 }
@@ -226,11 +220,11 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
         name: header.name,
         title: header.title,
         barrier: header.barrier,
-        when: header.when.map(spanned),
+        when: header.when,
         group_span: header.group.as_ref().map_or_else(|| span.clone(), Spanned::span),
         group: header.group.map(Spanned::into_inner),
-        each: header.each.map(spanned),
-        manual_steps: header.manual_steps.map(spanned),
+        each: header.each,
+        manual_steps: header.manual_steps,
         source: Arc::clone(source),
         span,
         patches: Vec::new(),
@@ -262,18 +256,18 @@ pub(super) fn read_step(
     Ok(Step {
         phase,
         name: raw.name,
-        after: raw.after.into_iter().map(spanned).collect(),
-        needs: raw.needs.into_iter().map(spanned).collect(),
-        notify: raw.notify.into_iter().map(spanned).collect(),
-        when: raw.when.map(spanned),
+        after: raw.after,
+        needs: raw.needs,
+        notify: raw.notify,
+        when: raw.when,
         rolling: raw.rolling,
         once: raw.once,
         confirm: raw.confirm,
         serial: raw.serial,
-        after_all: raw.after_all.into_iter().map(spanned).collect(),
+        after_all: raw.after_all,
         limit: raw.limit.or(is_package.then(|| "packages".into())),
         uses_item: (playbook_has_each || raw.each.is_some()) && kind.uses_item(),
-        each: raw.each.map(spanned),
+        each: raw.each,
         kind,
         location: SourceLocation { source: Arc::clone(source), span }.into(),
     })

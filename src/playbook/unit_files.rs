@@ -132,7 +132,11 @@ unit      = { name = "report.timer" }
         for (step, (name, suffix, content)) in playbook.steps().iter().zip(expected) {
             let StepKind::One(Kind::File(file)) = &step.kind else { panic!("{name}") };
             assert_eq!(
-                (&*step.name, &*step.notify[0].0, &*step.when.as_ref().unwrap().0),
+                (
+                    &*step.name,
+                    step.notify[0].get_ref().as_str(),
+                    step.when.as_ref().unwrap().get_ref().as_str()
+                ),
                 (name, "report", "shop.reports")
             );
             assert_eq!(file.path, format!("/etc/systemd/system/report.{suffix}"));

@@ -10,7 +10,7 @@ use crate::exec::{Event, EventSink, Outcome, StepAction};
 
 /// An event sink that prints one summary line per component instead of one line per successful step. The
 /// summary is printed when the component's last planned step ends. All other events pass through unchanged.
-pub struct ComponentProgress {
+pub(crate) struct ComponentProgress {
     output: Arc<dyn EventSink>,
     /// The component of each resource, by id.
     components: BTreeMap<ArcStr, ArcStr>,
@@ -30,15 +30,9 @@ struct Tally {
 const COUNT_NAMES: [&str; 4] = ["added", "changed", "removed", "not applied"];
 const NOT_APPLIED: usize = 3;
 
-impl std::fmt::Debug for ComponentProgress {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ComponentProgress").finish_non_exhaustive()
-    }
-}
-
 impl ComponentProgress {
     /// Creates the sink from the component of each resource and the ids of the planned steps.
-    pub fn new(
+    pub(crate) fn new(
         output: Arc<dyn EventSink>,
         components: BTreeMap<ArcStr, ArcStr>,
         planned: Vec<ArcStr>,

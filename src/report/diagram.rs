@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use minijinja::Error;
-use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::layout::{BOX_SIZE, DiagramLayout, Point, compute_layout};
 use super::markup::render_markup;
@@ -18,7 +18,7 @@ const TEMPLATE: &str = include_str!("markup/picture.svg");
 const MAX_NAME_CHARS: usize = 17;
 
 /// The content of one box in the diagram.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug)]
 pub(super) struct DiagramBox {
     pub(super) name: String,
     pub(super) note: String,
@@ -108,38 +108,20 @@ impl ComponentDiagram {
     /// provides the styles.
     pub(super) fn svg_element(&self, style: &str) -> Result<String, Error> {
         let DiagramLayout { boxes, lines, size: (width, height) } = compute_layout(&self.needs);
-        let boxes = self.shapes.iter().zip(boxes).map(|(shape, (x, y))| PositionedBox {
-            shape: DiagramBox { name: truncate_name(&shape.name), ..shape.clone() },
-            left: x - BOX_SIZE.0 / 2.0,
-            middle: x,
-            top: y,
-            width: BOX_SIZE.0,
-            height: BOX_SIZE.1,
-        });
-        let lines = lines.iter().map(|line| edge_path(line)).collect();
-        render_markup(TEMPLATE, &Svg { width, height, style, lines, boxes: boxes.collect() })
+        let positioned_box = |(shape, (x, y)): (&DiagramBox, Point)| {
+            let DiagramBox { name, note, hint, look, link } = shape;
+            json!({
+                "name": truncate_name(name), "note": note, "hint": hint, "look": look, "link": link,
+                "left": x - BOX_SIZE.0 / 2.0, "middle": x, "top": y,
+                "width": BOX_SIZE.0, "height": BOX_SIZE.1,
+            })
+        };
+        let boxes: Vec<Value> = self.shapes.iter().zip(boxes).map(positioned_box).collect();
+        let lines: Vec<String> = lines.iter().map(|line| edge_path(line)).collect();
+        let values =
+            json!({ "width": width, "height": height, "style": style, "lines": lines, "boxes": boxes });
+        render_markup(TEMPLATE, &values)
     }
-}
-
-#[derive(Serialize)]
-struct Svg<'a> {
-    width: f64,
-    height: f64,
-    style: &'a str,
-    lines: Vec<String>,
-    boxes: Vec<PositionedBox>,
-}
-
-/// A box with its position and size.
-#[derive(Serialize)]
-struct PositionedBox {
-    #[serde(flatten)]
-    shape: DiagramBox,
-    left: f64,
-    middle: f64,
-    top: f64,
-    width: f64,
-    height: f64,
 }
 
 /// Returns the tooltip of a component: its title and its hosts.

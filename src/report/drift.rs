@@ -8,7 +8,7 @@ use super::plan::tagged_json;
 use super::plan_entry::color_diff_line;
 use super::sanitize::sanitize_line;
 use super::stored_terms::display_clause;
-use super::text::{indented, pluralize, push_line};
+use super::text::{group_in_order, indented, pluralize, push_line};
 use super::ui::OutputStyle;
 use crate::plan::Unreachable;
 
@@ -137,22 +137,11 @@ impl DriftReport {
 
 /// Renders the findings, merging those that are identical on several hosts.
 fn grouped_text(findings: &[DriftFinding], paint: OutputStyle) -> String {
-    let mut groups: Vec<(&DriftFinding, Vec<&str>)> = Vec::new();
-    for finding in findings {
-        let same = |(first, _): &&mut (&DriftFinding, Vec<&str>)| {
-            first.label() == finding.label()
-                && first.what == finding.what
-                && first.why == finding.why
-                && first.diff == finding.diff
-        };
-        match groups.iter_mut().find(same) {
-            Some((_, hosts)) => hosts.push(&finding.host),
-            None => groups.push((finding, vec![&finding.host])),
-        }
-    }
+    let groups = group_in_order(findings, |one| (one.label(), &one.what, &one.why, &one.diff));
     let mut text = String::new();
-    for (finding, hosts) in groups {
-        push_line(&mut text, &finding.text(&hosts, paint));
+    for (_, same) in groups {
+        let hosts = same.iter().map(|finding| finding.host.as_str()).collect();
+        push_line(&mut text, &same[0].text(hosts, paint));
     }
     text
 }
@@ -163,8 +152,7 @@ impl DriftFinding {
         self.id.split_once('/').map_or(&self.id, |(_, label)| label)
     }
 
-    fn text(&self, hosts: &[&str], paint: OutputStyle) -> String {
-        let mut hosts = hosts.to_vec();
+    fn text(&self, mut hosts: Vec<&str>, paint: OutputStyle) -> String {
         hosts.sort_unstable();
         let what: Vec<String> =
             self.what.iter().map(|clause| display_clause(&sanitize_line(clause))).collect();

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::base::format_version::{NewerFormat, UPGRADE_HINT};
 use crate::base::problem::{self, Problem, Problems};
-use crate::exec::ApplyError;
+use crate::exec::{ApplyError, HostError};
 use crate::plan::{OutdatedSecrets, UnmatchedPattern};
 use crate::report::problems;
 use crate::report::sanitize::sanitize_text;
@@ -119,6 +119,11 @@ impl Failure {
         Self { reason, message: message.into(), problems: Vec::new(), hints: Vec::new() }
     }
 
+    /// Returns the failure of an operation on `host`.
+    pub fn on_host(host: &str, cause: impl std::fmt::Display) -> Self {
+        Self::new(Reason::Host, format!("{host}: {cause}"))
+    }
+
     #[must_use]
     pub fn hint(mut self, text: impl Into<String>) -> Self {
         self.hints.push(text.into());
@@ -155,6 +160,12 @@ impl Failure {
             "hints": self.hints,
         });
         self.problems.iter().map(problems::json).chain([error]).collect()
+    }
+}
+
+impl From<HostError> for Failure {
+    fn from(error: HostError) -> Self {
+        Self::on_host(&error.host, error.cause)
     }
 }
 

@@ -20,16 +20,16 @@ pub(super) struct LineExcerpt {
 /// Returns an excerpt, at most `max_width` columns wide, of the line on which `span` starts. A
 /// multi-line span is cut off at the end of that line.
 pub(super) fn excerpt_line(text: &str, span: &Range<usize>, max_width: usize) -> LineExcerpt {
-    let start = floor_char_boundary(text, span.start);
+    let start = text.floor_char_boundary(span.start);
     let line = text[..start].rfind('\n').map_or(0, |at| at + 1);
     let end = text[start..].find('\n').map_or(text.len(), |at| start + at);
     let end = if text[..end].ends_with('\r') && end > start { end - 1 } else { end };
-    let span_end = floor_char_boundary(text, span.end.clamp(start, end));
+    let span_end = text.floor_char_boundary(span.end.clamp(start, end));
     // Measure only the part of the line that could fit into the excerpt. A character has at most four
     // bytes.
     let max_bytes = 4 * max_width;
-    let from = floor_char_boundary(text, start.saturating_sub(max_bytes).max(line));
-    let to = floor_char_boundary(text, end.min(start + max_bytes));
+    let from = text.floor_char_boundary(start.saturating_sub(max_bytes).max(line));
+    let to = text.floor_char_boundary(end.min(start + max_bytes));
     let (before, marked, after) = (
         printable(&text[from..start]),
         printable(&text[start..span_end.min(to)]),
@@ -52,16 +52,8 @@ pub(super) fn excerpt_line(text: &str, span: &Range<usize>, max_width: usize) ->
     if is_truncated {
         text.push('…');
     }
-    let marks = floor_char_boundary(&text, at)..floor_char_boundary(&text, at + marked.len());
+    let marks = text.floor_char_boundary(at)..text.floor_char_boundary(at + marked.len());
     LineExcerpt { text, marks }
-}
-
-fn floor_char_boundary(text: &str, at: usize) -> usize {
-    let mut at = at.min(text.len());
-    while !text.is_char_boundary(at) {
-        at -= 1;
-    }
-    at
 }
 
 fn printable(text: &str) -> String {

@@ -111,7 +111,7 @@ pub struct ServicePlacement {
 
 impl ServicePlacement {
     /// Describes where the service runs.
-    pub(super) fn location_text(&self) -> String {
+    fn location_text(&self) -> String {
         if self.is_in_pods { "Kubernetes".to_owned() } else { self.hosts.join(", ") }
     }
 }
@@ -138,11 +138,16 @@ impl FaultsReport {
         quorums.chain(services).chain(self.domains.iter().map(DomainLoss::json)).chain([summary]).collect()
     }
 
-    fn services_text(&self) -> String {
+    /// Returns the cells of the table of services: component, location and outcome.
+    pub(super) fn service_rows(&self) -> Vec<Vec<String>> {
         let row = |placement: &ServicePlacement| {
             vec![placement.component.clone(), placement.location_text(), placement.outcome.clone()]
         };
-        let rows: Vec<Vec<String>> = self.services.iter().map(row).collect();
+        self.services.iter().map(row).collect()
+    }
+
+    fn services_text(&self) -> String {
+        let rows = self.service_rows();
         if rows.is_empty() {
             return String::new();
         }

@@ -32,7 +32,6 @@ struct LayoutItem {
     neighbors: [Vec<usize>; 2],
 }
 
-#[derive(Default)]
 struct LayoutRows {
     items: Vec<LayoutItem>,
     rows: Vec<Vec<usize>>,
@@ -40,13 +39,12 @@ struct LayoutRows {
 
 /// Lays out a diagram. `needs` lists the dependencies of each box by index.
 pub(super) fn compute_layout(needs: &[Vec<usize>]) -> DiagramLayout {
-    let mut all = LayoutRows::default();
-    for (number, row) in assign_rows(needs).into_iter().enumerate() {
-        for at in &row {
-            all.items.resize_with(all.items.len().max(at + 1), || LayoutItem::new(BOX_SIZE.0, 0));
+    let items = needs.iter().map(|_| LayoutItem::new(BOX_SIZE.0, 0)).collect();
+    let mut all = LayoutRows { items, rows: assign_rows(needs) };
+    for (number, row) in all.rows.iter().enumerate() {
+        for at in row {
             all.items[*at].row = number;
         }
-        all.rows.push(row);
     }
     let edges = needs.iter().enumerate().flat_map(|(to, needs)| needs.iter().map(move |from| (*from, to)));
     let lines: Vec<Vec<usize>> = edges.map(|(from, to)| all.connect(from, to)).collect();
@@ -117,10 +115,9 @@ impl LayoutRows {
                 let (sum, count) = neighbor_xs.fold((0.0, 0.0), |(sum, count), x| (sum + x, count + 1.0));
                 if count > 0.0 { sum / count } else { self.items[*item].x }
             };
-            let mut row: Vec<(f64, usize)> =
-                self.rows[at].iter().map(|item| (ideal_x(item), *item)).collect();
+            let preferred = self.rows[at].iter().map(|item| (ideal_x(item), *item));
             let (mut row, free): (Vec<_>, Vec<_>) =
-                row.drain(..).partition(|(_, item)| !self.is_unconnected(*item));
+                preferred.partition(|(_, item)| !self.is_unconnected(*item));
             // Items with no edge to the neighbouring row are placed directly to the right of the connected
             // items.
             let end = row.iter().map(|(preferred, _)| *preferred).fold(f64::NEG_INFINITY, f64::max);

@@ -5,6 +5,7 @@ use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Serde, Value};
 use minijinja::{AutoEscape, Environment, Error, UndefinedBehavior, escape_formatter};
 use serde::Serialize;
+use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use super::sanitize::sanitize_text;
@@ -14,8 +15,23 @@ pub const PAGE_PREFIX: &str = "<!doctype html>\n<!-- A page of hacluster. -->\n"
 
 /// Returns the Content Security Policy hash of an inline style or script. The policy stops the browser from
 /// running anything else, even if [`render_markup`] fails to escape some text.
-pub(super) fn csp_hash(text: &str) -> String {
+fn csp_hash(text: &str) -> String {
     format!("sha256-{}", BASE64.encode(&Sha256::digest(text.as_bytes())))
+}
+
+/// Renders an HTML page around `body`, which must come from [`render_markup`]. `script` is the only inline
+/// script that the body may run.
+pub(super) fn render_page(
+    title: &str,
+    style: &str,
+    script: Option<&str>,
+    body: &str,
+) -> Result<String, Error> {
+    let page = json!({
+        "title": title, "style": style, "body": body,
+        "style_hash": csp_hash(style), "script_hash": script.map(csp_hash),
+    });
+    render_markup(include_str!("markup/page.html"), &page)
 }
 
 /// Renders `template` with `values`. The values are HTML-escaped and stripped of control and

@@ -67,7 +67,7 @@ use plain::PlainReporter;
 use tty::TtyReporter;
 use ui::Ui;
 
-/// The destination of a run's events.
+/// The destination of a run's events. Dropping it clears its progress lines.
 #[derive(Debug)]
 pub enum Reporter {
     /// Progress lines that are redrawn in place on standard error.
@@ -130,5 +130,11 @@ impl EventSink for Reporter {
             }
             Self::Silent => {}
         }
+    }
+}
+
+impl Drop for Reporter {
+    fn drop(&mut self) {
+        self.finish();
     }
 }

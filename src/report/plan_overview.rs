@@ -5,6 +5,7 @@ use super::plan::{ActionKind, PlanReport, PlannedAction, count_actions};
 use super::plan_entry::{action_symbol, replace_host_name};
 use super::sanitize::sanitize_line;
 use super::table::format_table;
+use super::text::group_in_order;
 use super::ui::OutputStyle;
 use crate::playbook::resource::parse_pending_action;
 
@@ -27,15 +28,9 @@ impl<'a> OverviewRow<'a> {
     fn group_by_hosts(component: &'a str, actions: &[&'a PlannedAction]) -> Vec<Self> {
         let (once, each): (Vec<&PlannedAction>, Vec<&PlannedAction>) =
             actions.iter().copied().partition(|action| action.is_run_once());
-        let mut per_host: Vec<Self> = Vec::new();
-        for action in each {
-            match per_host.iter_mut().find(|share| share.hosts == [&action.host]) {
-                Some(share) => share.actions.push(action),
-                None => per_host.push(Self { component, hosts: vec![&action.host], actions: vec![action] }),
-            }
-        }
         let mut rows: Vec<Self> = Vec::new();
-        for share in per_host {
+        for (host, actions) in group_in_order(each, |action| action.host.as_str()) {
+            let share = Self { component, hosts: vec![host], actions };
             match rows.iter_mut().find(|other| other.distinct_changes() == share.distinct_changes()) {
                 Some(other) => {
                     other.hosts.extend(share.hosts);

@@ -2,10 +2,11 @@
 
 use minijinja::Error;
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::diagram::{ComponentDiagram, DiagramBox, component_tooltip};
-use super::markup::{csp_hash, render_markup};
-use super::plan::{ActionKind, PlanReport, PlannedAction};
+use super::markup::{render_markup, render_page};
+use super::plan::{ActionKind, DeferredHost, PlanReport, PlannedAction};
 use super::plan_entry::{HOST_PLACEHOLDER, PlanEntry, action_phrase, action_symbol};
 use super::text::pluralize;
 use super::ui::OutputStyle;
@@ -18,33 +19,6 @@ const STYLE: &str = concat!(
     include_str!("markup/picture.css")
 );
 const SCRIPT: &str = include_str!("markup/plan.js");
-
-#[derive(Serialize)]
-struct PlanPage<'a> {
-    cluster: &'a str,
-    made: &'a str,
-    summary: String,
-    refusals: &'a [String],
-    deferred: Vec<DeferredNotice<'a>>,
-    effects: &'a [String],
-    remarks: &'a [String],
-    shares: Vec<Vec<String>>,
-    picture: String,
-    hosts: &'a [String],
-    /// Whether any entry contains [`HOST_PLACEHOLDER`].
-    general: bool,
-    parts: Vec<ComponentSection<'a>>,
-    style: &'static str,
-    script: &'static str,
-    style_hash: String,
-    script_hash: String,
-}
-
-#[derive(Serialize)]
-struct DeferredNotice<'a> {
-    head: String,
-    why: &'a str,
-}
 
 /// The section of the page that lists one component's changes.
 #[derive(Serialize)]
@@ -78,29 +52,29 @@ impl PlanReport {
         let has_placeholder = |row: &ChangeRow<'_>| {
             row.label.contains(HOST_PLACEHOLDER) || row.reason.contains(HOST_PLACEHOLDER)
         };
-        let page = PlanPage {
-            cluster: &self.cluster,
-            made: created_at,
-            summary: self.totals_text(OutputStyle::default()),
-            refusals: &self.refusals,
-            deferred: self
-                .deferred
-                .iter()
-                .map(|host| DeferredNotice { head: host.heading(), why: &host.why })
-                .collect(),
-            effects: &self.effects,
-            remarks: &self.remarks,
-            shares: self.overview_rows(),
-            picture: self.diagram().svg_element("")?,
-            hosts: &self.hosts,
-            general: parts.iter().flat_map(|part| &part.entries).any(has_placeholder),
-            parts,
-            style: STYLE,
-            script: SCRIPT,
-            style_hash: csp_hash(STYLE),
-            script_hash: csp_hash(SCRIPT),
-        };
-        render_markup(PAGE, &page)
+        let notice = |host: &DeferredHost| json!({ "head": host.heading(), "why": host.why });
+        let picture = self.diagram().svg_element("")?;
+        let values = json!({
+            "cluster": self.cluster,
+            "made": created_at,
+            "summary": self.totals_text(OutputStyle::default()),
+            "refusals": self.refusals,
+            "deferred": self.deferred.iter().map(notice).collect::<Value>(),
+            "effects": self.effects,
+            "remarks": self.remarks,
+            "shares": self.overview_rows(),
+            "picture": picture,
+            "hosts": self.hosts,
+            "has_placeholder": parts.iter().flat_map(|part| &part.entries).any(has_placeholder),
+            "parts": parts,
+            "script": SCRIPT,
+        });
+        render_page(
+            &format!("Plan for {}", self.cluster),
+            STYLE,
+            Some(SCRIPT),
+            &render_markup(PAGE, &values)?,
+        )
     }
 
     fn component_section<'a>(

@@ -3,9 +3,9 @@
 use super::domain_loss::domain_table;
 use super::plan::{DeferredHost, PlanReport, PlannedAction, count_actions};
 use super::plan_entry::{HOST_PLACEHOLDER, PlanEntry};
-use super::plan_new_resources::NewResourceList;
+use super::plan_new_resources::{new_resources_text, split_new_resources};
 use super::sanitize::sanitize_line;
-use super::text::{indented, pluralize, push_line};
+use super::text::{group_in_order, indented, pluralize, push_line};
 use super::ui::OutputStyle;
 
 /// The maximum number of hosts that are listed by name. The rest are counted.
@@ -52,11 +52,9 @@ impl PlanReport {
 
     /// Lists the changes that were not selected, each with its reason.
     fn unselected_text(&self) -> String {
-        let unselected: Vec<_> = self.selection.iter().flat_map(|selection| &selection.unselected).collect();
-        let lines: String = unselected
-            .iter()
-            .map(|w| format!("  {} ({})\n", sanitize_line(&w.id), sanitize_line(&w.why)))
-            .collect();
+        let unselected = self.selection.iter().flat_map(|selection| &selection.unselected);
+        let lines: String =
+            unselected.map(|w| format!("  {} ({})\n", sanitize_line(&w.id), sanitize_line(&w.why))).collect();
         if lines.is_empty() { lines } else { format!("\nDeferred (not selected):\n{lines}") }
     }
 
@@ -116,13 +114,7 @@ impl PlanReport {
 
     /// Groups the actions by playbook, in dependency order.
     pub(super) fn by_playbook(&self) -> Vec<(&str, Vec<&PlannedAction>)> {
-        let mut playbooks: Vec<(&str, Vec<&PlannedAction>)> = Vec::new();
-        for action in &self.actions {
-            match playbooks.iter_mut().find(|(name, _)| *name == action.playbook) {
-                Some((_, actions)) => actions.push(action),
-                None => playbooks.push((&action.playbook, vec![action])),
-            }
-        }
+        let mut playbooks = group_in_order(&self.actions, |action| action.playbook.as_str());
         let position_of = |name: &str| self.components.iter().position(|component| component.name == name);
         playbooks.sort_by_key(|(name, _)| position_of(name));
         playbooks
@@ -133,9 +125,9 @@ impl PlanReport {
     fn playbook_text(&self, actions: &[&PlannedAction], paint: OutputStyle, verbose: bool) -> String {
         let entries = PlanEntry::merge_actions(actions.iter().copied(), verbose);
         let (new_resources, rest) =
-            if verbose { (NewResourceList::default(), entries) } else { NewResourceList::split(entries) };
+            if verbose { (Vec::new(), entries) } else { split_new_resources(entries) };
         let entry = |entry: &PlanEntry<'_>| entry.text(&self.format_hosts(&entry.hosts), paint);
-        new_resources.text(|hosts| self.format_hosts(hosts), paint)
+        new_resources_text(&new_resources, |hosts| self.format_hosts(hosts), paint)
             + &rest.iter().map(entry).collect::<String>()
     }
 

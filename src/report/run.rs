@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::event_text::format_duration;
 use super::sanitize::sanitize_line;
-use super::text::{indented, push_line};
+use super::text::{group_in_order, indented, push_line};
 use super::ui::OutputStyle;
 use crate::exec::RunSummary;
 
@@ -35,7 +35,9 @@ pub fn json(summary: &RunSummary) -> Value {
 
 pub fn text(summary: &RunSummary, paint: OutputStyle) -> String {
     let mut text = String::new();
-    for (ids, why) in group_failures(&summary.failed) {
+    // Steps with the same error, such as all packages of one transaction, are listed together.
+    for (why, failed) in group_in_order(&summary.failed, |failure| failure.1.as_str()) {
+        let ids: Vec<&str> = failed.iter().map(|(id, _)| id.as_str()).collect();
         push_line(&mut text, &format!("\n{} {} failed:", paint.red("error:"), format_ids(&ids)));
         text.push_str(&indented(why));
     }
@@ -93,19 +95,6 @@ fn totals_line(summary: &RunSummary, paint: OutputStyle) -> String {
     let took =
         paint.dim(&format!("({}, run {})", format_duration(summary.millis), sanitize_line(&summary.run)));
     format!("{} {counted}. {took}\n", paint.bold(&headline))
-}
-
-/// Groups failures with the same error, such as all packages of one transaction, in the order of
-/// the run.
-fn group_failures(failed: &[(String, String)]) -> Vec<(Vec<&str>, &str)> {
-    let mut groups: Vec<(Vec<&str>, &str)> = Vec::new();
-    for (id, why) in failed {
-        match groups.iter_mut().find(|(_, other)| other == why) {
-            Some((ids, _)) => ids.push(id),
-            None => groups.push((vec![id], why)),
-        }
-    }
-    groups
 }
 
 fn group_by_reason(list: &[(String, String)]) -> BTreeMap<&str, Vec<&str>> {

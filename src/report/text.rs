@@ -1,4 +1,4 @@
-//! Helpers for building text output: appending lines, indenting, wrapping and pluralizing.
+//! Helpers for building text output: appending lines, indenting, wrapping, pluralizing and grouping.
 
 use console::measure_text_width as width_of;
 use textwrap::{Options, WordSeparator, WordSplitter};
@@ -27,6 +27,22 @@ pub(super) fn indented(text: &str) -> String {
 /// Formats a number with a singular or plural noun, such as `1 line` or `2 lines`.
 pub(crate) fn pluralize(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
+}
+
+/// Groups the items that have the same key. The groups are in the order of their first items.
+pub(super) fn group_in_order<T, K: PartialEq>(
+    items: impl IntoIterator<Item = T>,
+    key_of: impl Fn(&T) -> K,
+) -> Vec<(K, Vec<T>)> {
+    let mut groups: Vec<(K, Vec<T>)> = Vec::new();
+    for item in items {
+        let key = key_of(&item);
+        match groups.iter_mut().find(|(other, _)| *other == key) {
+            Some((_, group)) => group.push(item),
+            None => groups.push((key, vec![item])),
+        }
+    }
+    groups
 }
 
 /// Shortens a line without colours to `width` columns, and marks the cut with an ellipsis.

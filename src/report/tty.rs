@@ -19,6 +19,7 @@ const TICK: Duration = Duration::from_millis(120);
 /// The columns that the spinner, the elapsed time and the spaces between the parts need.
 const DECORATION_WIDTH: usize = 10;
 
+#[derive(Debug)]
 pub struct TtyReporter {
     detail: Verbosity,
     paint: OutputStyle,
@@ -26,17 +27,11 @@ pub struct TtyReporter {
     state: Mutex<SpinnerState>,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct SpinnerState {
     hosts: BTreeMap<String, ProgressBar>,
     wait_spinner: Option<ProgressBar>,
     activity: ActivityTracker,
-}
-
-impl std::fmt::Debug for TtyReporter {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Tty").field("detail", &self.detail).finish_non_exhaustive()
-    }
 }
 
 impl TtyReporter {

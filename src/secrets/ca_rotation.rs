@@ -100,10 +100,8 @@ impl Secrets {
 
     /// Returns the issuing CA and the rotation state after the current stage has completed.
     pub(super) fn advance_ca_rotation(&self) -> (CertificateAuthority, Option<CaRotation>) {
-        let (own, Some(CaRotation { stage, other })) = (self.authority.clone(), self.ca_rotation.clone())
-        else {
-            return (self.authority.clone(), None);
-        };
+        let own = self.authority.clone();
+        let Some(CaRotation { stage, other }) = self.ca_rotation.clone() else { return (own, None) };
         let Some(next) = stage.next() else { return (own, None) };
         let (own, other) = if stage == CaRotationStage::Trust { (other, own) } else { (own, other) };
         (own, Some(CaRotation { stage: next, other }))

@@ -2,7 +2,7 @@
 
 use data_encoding::BASE64;
 
-use crate::secrets::scram::hmac_hex;
+use crate::secrets::scram::{hmac, hmac_hex};
 use crate::secrets::secret::Secret;
 
 /// Returns a token in the format of a UUID.
@@ -13,6 +13,5 @@ pub(crate) fn derived_uuid(secret: &str) -> String {
 
 /// Returns a 32-byte key in Base64.
 pub(crate) fn derived_key(secret: &str) -> String {
-    let hex = hmac_hex(&Secret::new(secret), "key");
-    BASE64.encode(&data_encoding::HEXLOWER.decode(hex.as_bytes()).unwrap_or_default())
+    BASE64.encode(&hmac(secret.as_bytes(), b"key"))
 }

@@ -96,19 +96,17 @@ impl SecretsStore {
 
     fn read(&self, form: SecretsFileForm) -> Result<Secrets, SecretsError> {
         let path = self.file(form);
+        let failed = |error| io_error(path, error);
         let text = match form {
-            SecretsFileForm::Encrypted => self.decrypt(
-                &plain_file::read_limited(path, MAX_FILE_BYTES).map_err(|error| io_error(path, error))?,
-            )?,
+            SecretsFileForm::Encrypted => {
+                self.decrypt(&plain_file::read_limited(path, MAX_FILE_BYTES).map_err(failed)?)?
+            }
             SecretsFileForm::Plain => {
-                let mode =
-                    fs::metadata(path).map_err(|error| io_error(path, error))?.permissions().mode() & 0o7777;
+                let mode = fs::metadata(path).map_err(failed)?.permissions().mode() & 0o7777;
                 if mode & 0o077 != 0 {
                     return Err(SecretsError::Permissions { path: path.display().to_string(), mode });
                 }
-                Secret::new(
-                    plain_file::read_text(path, MAX_FILE_BYTES).map_err(|error| io_error(path, error))?,
-                )
+                Secret::new(plain_file::read_text(path, MAX_FILE_BYTES).map_err(failed)?)
             }
         };
         NewerFormat::check(path.display(), file_format::version(text.expose()), file_format::VERSION)?;

@@ -1,6 +1,6 @@
 //! Runs scripts on hosts and collects their output.
 //!
-//! A [`Connection`] is an SSH session, a shell on the control machine or a test fake. It either
+//! A [`Connection`] is an SSH session or, in unit tests, a test double. It either
 //! runs a script to completion and returns its [`Output`], or starts a long-running
 //! [`HeldProcess`]. A [`Prober`] wraps a connection and offers only read-only probes.
 //!
@@ -20,7 +20,6 @@ mod certificate;
 mod channel;
 mod dial;
 mod error;
-pub mod fake;
 mod fingerprint;
 mod handshake;
 mod held_process;
@@ -28,7 +27,6 @@ mod host_pattern;
 pub mod identity;
 pub mod known_hosts;
 mod missing_privilege;
-pub mod local;
 mod notes;
 mod key_scan;
 mod offered_key;
@@ -42,6 +40,8 @@ pub mod ssh;
 mod sudo;
 mod sudo_password;
 mod target;
+#[cfg(test)]
+pub(crate) mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,15 +63,17 @@ pub use target::{SshTarget, expand_home};
 
 use bootstrap::StdinMode;
 
-/// A connection that runs scripts on one host, as root if it uses SSH.
+/// A connection that runs scripts on one host, as root.
 ///
 /// Dropping a future closes only the client side. A script that has started keeps running on the
 /// host, but a probe is killed.
 #[derive(Debug)]
 pub enum Connection {
     Ssh(ssh::SshSession),
-    Local(local::LocalConnection),
-    Fake(fake::FakeConnection),
+    #[cfg(test)]
+    Local(tests::local::LocalConnection),
+    #[cfg(test)]
+    Fake(tests::fake::FakeConnection),
 }
 
 impl Connection {
@@ -83,11 +85,11 @@ impl Connection {
         ssh::SshSession::open(target, dialer).await.map(Self::Ssh)
     }
 
-    /// Opens a new connection to the same host. Local and fake connections are returned as they
-    /// are.
+    /// Opens a new connection to the same host. A test double is returned as it is.
     pub async fn reopen(self: &Arc<Self>) -> Result<Arc<Self>, TransportError> {
         match &**self {
             Self::Ssh(session) => Ok(Arc::new(Self::Ssh(session.reopen().await?))),
+            #[cfg(test)]
             Self::Local(_) | Self::Fake(_) => Ok(Arc::clone(self)),
         }
     }
@@ -105,33 +107,41 @@ impl Connection {
         self.execute(script, StdinMode::Empty, limit, on_line).await
     }
 
-    /// Like [`Self::run`], but passes standard output to `on_data`. Over SSH, its size is unlimited.
+    /// Runs a script and returns its standard output. Any exit status but zero is an error.
+    pub async fn run_checked(&self, script: &str, limit: Duration) -> Result<String, String> {
+        self.run(script, limit, None).await.map_err(|error| error.to_string())?.into_result()
+    }
+
+    /// Like [`Self::run`], but passes standard output to `on_data`. Its size is unlimited.
     pub async fn stream(
         &self,
         script: &str,
         limit: Duration,
         on_data: DataCallback<'_>,
     ) -> Result<Output, TransportError> {
-        if let Self::Ssh(session) = self {
-            return session.stream(script, limit, on_data).await;
+        match self {
+            Self::Ssh(session) => session.stream(script, limit, on_data).await,
+            #[cfg(test)]
+            _ => self.run(script, limit, None).await.inspect(|output| on_data(&output.stdout)),
         }
-        let mut output = self.run(script, limit, None).await?;
-        on_data(&std::mem::take(&mut output.stdout));
-        Ok(output)
     }
 
     /// Starts a long-running script whose standard input stays open for the caller to write to.
     pub async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
         match self {
             Self::Ssh(session) => session.hold(script).await,
+            #[cfg(test)]
             Self::Local(local) => local.hold(script).await,
+            #[cfg(test)]
             Self::Fake(fake) => fake.hold(script).await,
         }
     }
 
     pub async fn close(self) {
-        if let Self::Ssh(session) = self {
-            session.close().await;
+        match self {
+            Self::Ssh(session) => session.close().await,
+            #[cfg(test)]
+            _ => {}
         }
     }
 
@@ -144,7 +154,9 @@ impl Connection {
     ) -> Result<Output, TransportError> {
         match self {
             Self::Ssh(session) => session.run(script, stdin, limit, on_line).await,
+            #[cfg(test)]
             Self::Local(local) => local.run(script, stdin, limit, on_line).await,
+            #[cfg(test)]
             Self::Fake(fake) => fake.run(script, stdin, limit, on_line).await,
         }
     }

@@ -150,6 +150,7 @@ fn parse_status_line(mut output: Output) -> ProbeOutput {
 }
 
 /// Prepends the status line of a protected probe, for the fake transport.
+#[cfg(test)]
 pub(super) fn mark_read_only(stdout: &mut Vec<u8>) {
     stdout.splice(0..0, format!("{STATUS_PREFIX}read-only\n").into_bytes());
 }
@@ -157,7 +158,7 @@ pub(super) fn mark_read_only(stdout: &mut Vec<u8>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::local::LocalConnection;
+    use crate::transport::tests::local::LocalConnection;
 
     #[test]
     fn status_line_is_parsed_and_removed() {

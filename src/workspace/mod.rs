@@ -240,6 +240,14 @@ impl Workspace {
         &self.inventory.cluster.name
     }
 
+    pub(crate) fn host_names(&self) -> Vec<&str> {
+        self.hosts.iter().map(|host| host.name.as_str()).collect()
+    }
+
+    pub(crate) fn names_with_role(&self, role: &str) -> Vec<&str> {
+        self.hosts.iter().filter(|host| host.has(role)).map(|host| host.name.as_str()).collect()
+    }
+
     pub(crate) fn secrets_path(&self) -> PathBuf {
         self.store.path().to_owned()
     }
@@ -265,7 +273,7 @@ impl Workspace {
     pub(crate) fn check_hosts<'n>(&self, names: impl IntoIterator<Item = &'n String>) -> Result<(), Failure> {
         for name in names {
             if !self.hosts.iter().any(|host| &host.name == name) {
-                let known: Vec<&str> = self.hosts.iter().map(|host| host.name.as_str()).collect();
+                let known = self.host_names();
                 let message = format!("node {name} is not in {}", self.file.display());
                 return Err(
                     Failure::new(Reason::Usage, message).hint(format!("known nodes: {}", known.join(", ")))

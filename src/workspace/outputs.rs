@@ -64,7 +64,7 @@ pub(crate) fn sorted_outputs(workspace: &Workspace) -> Result<Vec<Output<'_>>, P
 /// Returns the errors in the outputs. The check is skipped if the user declares no outputs.
 pub(crate) fn output_problems(workspace: &Workspace) -> Vec<Problem> {
     let changed = workspace.playbooks.iter().filter(|one| !one.source.is_built_in || !one.patches.is_empty());
-    if changed.flat_map(Playbook::outputs).all(|output| output.source.is_built_in) {
+    if changed.flat_map(Playbook::outputs).all(|(_, source)| source.is_built_in) {
         return Vec::new();
     }
     let renderer = OutputRenderer::new(workspace, None);

@@ -3,18 +3,17 @@
 
 use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
-use std::sync::Arc;
 
 use hacluster::facts::{Fact, Facts, Needs, parse_facts, probe_body};
-use hacluster::transport::local::LocalConnection;
-use hacluster::transport::{Connection, ProbeScript, Prober, WriteProtection};
+use hacluster::transport::{ProbeScript, Prober, WriteProtection};
 
-use super::sshd::SECONDS;
+use super::sshd::{SECONDS, TestSshd};
 
 const NONCE: &str = "b7c1e0";
 
-async fn probe_locally(needs: &Needs) -> Facts {
-    let prober = Prober::new(Arc::new(Connection::Local(LocalConnection::new("control"))));
+async fn probe_over_ssh(needs: &Needs) -> Facts {
+    let daemon = TestSshd::start();
+    let prober = Prober::new(daemon.connect().await);
     let text = ProbeScript::read_only(probe_body(needs, NONCE));
     let response = prober.probe(&text, SECONDS(60)).await.unwrap();
     assert_eq!(response.protection, WriteProtection::ReadOnly, "run as root");
@@ -25,7 +24,7 @@ async fn probe_locally(needs: &Needs) -> Facts {
 async fn run_unconfined_and_confined(guards: &[String]) -> Vec<(Fact<i32>, Fact<i32>)> {
     let unconfined = Needs { checks: guards.iter().cloned().collect(), ..Needs::default() };
     let confined = Needs { confined: guards.iter().map(|g| (g.clone(), true)).collect(), ..Needs::default() };
-    let (unconfined, confined) = (probe_locally(&unconfined).await, probe_locally(&confined).await);
+    let (unconfined, confined) = (probe_over_ssh(&unconfined).await, probe_over_ssh(&confined).await);
     guards.iter().map(|g| (unconfined.checks[g].clone(), confined.checks[g].clone())).collect()
 }
 
@@ -88,19 +87,20 @@ async fn confined_guard_cannot_undo_its_confinement() {
     ];
     for guard in guards {
         let needs = Needs { confined: [(guard.to_owned(), true)].into(), ..Needs::default() };
-        assert_eq!(probe_locally(&needs).await.checks[guard], Fact::Present(0), "{guard}");
+        assert_eq!(probe_over_ssh(&needs).await.checks[guard], Fact::Present(0), "{guard}");
     }
 }
 
 #[tokio::test]
 async fn confined_guard_times_out_or_is_unreadable_without_sandbox_tools() {
     let needs = Needs { confined: [("sleep 60".to_owned(), true)].into(), ..Needs::default() };
-    assert_eq!(probe_locally(&needs).await.checks["sleep 60"], Fact::Present(124));
+    assert_eq!(probe_over_ssh(&needs).await.checks["sleep 60"], Fact::Present(124));
     let body = probe_body(&needs, NONCE);
     for tool in ["lsns -n", "exec setpriv", "unshare --mount"] {
         assert!(body.contains(tool));
         let text = ProbeScript::read_only(body.replace(tool, "no-such-tool"));
-        let prober = Prober::new(Arc::new(Connection::Local(LocalConnection::new("control"))));
+        let daemon = TestSshd::start();
+        let prober = Prober::new(daemon.connect().await);
         let response = prober.probe(&text, SECONDS(60)).await.unwrap();
         let facts = parse_facts(&response.output.stdout_text(), &needs, NONCE).unwrap();
         let Fact::Unreadable(why) = &facts.checks["sleep 60"] else { panic!("{tool}: {:?}", facts.checks) };

@@ -4,8 +4,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hacluster::transport::local::LocalConnection;
-use hacluster::transport::{Connection, Dialer, ProbeScript, Prober, WriteProtection};
+use hacluster::transport::{Dialer, ProbeScript, Prober, WriteProtection};
 
 use super::sshd::{SECONDS, TestSshd, eventually, is_running};
 
@@ -72,15 +71,6 @@ async fn a_killed_connection_ends_the_probe() {
     let error = prober.probe(&text, SECONDS(10)).await.unwrap_err();
     assert!(error.is_unreachable(), "{error}");
     eventually("gone", || !is_running(&format!("sleep {marker}"))).await;
-}
-
-#[tokio::test]
-async fn a_local_probe_is_protected_too() {
-    let prober = Prober::new(Arc::new(Connection::Local(LocalConnection::new("control"))));
-    let text = ProbeScript::read_only("touch /root/hacluster-x; echo $?");
-    let response = prober.probe(&text, SECONDS(10)).await.unwrap();
-    assert_eq!(response.protection, WriteProtection::ReadOnly, "run as root");
-    assert_eq!(response.output.stdout_text(), "1\n");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

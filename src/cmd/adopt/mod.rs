@@ -91,7 +91,7 @@ fn adopt_standalone(
         let roles = [&REPLICATION_ROLES[..], &[("postgres", SUPERUSER_SECRET)]].concat();
         register_primary(&hosts, &workspace, &server.host, &roles, &config).await?;
         // Patroni is about to get its configuration, and a reboot must not start it next to Debian's service.
-        hosts.run(&server.host, "systemctl -q disable patroni.service", COMMAND_TIMEOUT).await
+        hosts.run_checked(&server.host, "systemctl -q disable patroni.service", COMMAND_TIMEOUT).await
     })??;
     let configuration = SelectArgs { exclude: vec![SERVICE_STEP.to_owned()], ..SelectArgs::default() };
     let exit = apply_selected(ui, &mut workspace, configuration)?;
@@ -155,7 +155,7 @@ fn apply_selected(ui: &Ui, workspace: &mut Workspace, select: SelectArgs) -> Res
 async fn replace_patroni(ui: &Ui, workspace: &Workspace, existing: &ExistingCluster) -> Result<(), Failure> {
     let (leader, port) = (&existing.leader, workspace.inventory.postgres.port);
     let hosts = connect_for_adoption(ui, workspace).await?;
-    let kept = hosts.run(leader, &adopt::password_script(), COMMAND_TIMEOUT).await?;
+    let kept = hosts.run_checked(leader, &adopt::password_script(), COMMAND_TIMEOUT).await?;
     store_superuser_password(workspace, kept.trim_end_matches('\n'))?;
     let mut config = dynamic_config(workspace)?;
     config["pause"] = true.into();
@@ -175,13 +175,13 @@ async fn register_primary(
     let secrets = require_secrets(workspace)?;
     let create_roles =
         adopt::create_roles_script(&server(&workspace.inventory), &role_verifiers(secrets, roles)?);
-    hosts.run(primary, create_roles.expose(), COMMAND_TIMEOUT).await?;
+    hosts.run_checked(primary, create_roles.expose(), COMMAND_TIMEOUT).await?;
     let seed = adopt::seed_script(
         workspace.inventory.postgres.port,
         &dcs_config(workspace, secrets, primary),
         config,
     );
-    hosts.run(primary, &seed, COMMAND_TIMEOUT).await.map(drop)
+    hosts.run_checked(primary, &seed, COMMAND_TIMEOUT).await.map(drop)
 }
 
 fn require_secrets(workspace: &Workspace) -> Result<&Secrets, Failure> {
@@ -203,7 +203,8 @@ async fn connect_for_adoption(ui: &Ui, workspace: &Workspace) -> Result<Unlocked
 /// Resumes Patroni's automatic failover at the end of the adoption.
 async fn resume_failover(ui: &Ui, workspace: &Workspace, leader: &str) -> Result<(), Failure> {
     let resume = "patronictl -c /etc/patroni/config.yml resume --wait";
-    let output = connect_for_adoption(ui, workspace).await?.run(leader, resume, COMMAND_TIMEOUT).await?;
+    let output =
+        connect_for_adoption(ui, workspace).await?.run_checked(leader, resume, COMMAND_TIMEOUT).await?;
     // patronictl exits with status 0 if Patroni rejects the request.
     match output.lines().find(|line| line.starts_with("Failed")) {
         Some(cause) => Err(Failure::new(Reason::Host, format!("cannot enable failover: {cause}"))

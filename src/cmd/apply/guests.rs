@@ -94,17 +94,14 @@ impl GuestNode {
     }
 
     async fn fingerprint(&self, workspace: &Workspace) -> Result<String, Failure> {
-        let failed = |why: String| Failure::new(Reason::Host, format!("{}: {why}", self.hypervisor));
+        let failed = |why: &str| Failure::on_host(&self.hypervisor, why);
         let reached = connect::connect_hosts(workspace, &[&self.hypervisor], &()).await?;
-        let link = reached
-            .ok
-            .get(&self.hypervisor)
-            .ok_or_else(|| failed("the node is no longer reachable".to_owned()))?;
-        let result = link.run(&self.fingerprint_command, FINGERPRINT_TIMEOUT, None).await;
-        let output = result.map_err(|why| failed(why.to_string()))?;
+        let link =
+            reached.ok.get(&self.hypervisor).ok_or_else(|| failed("the node is no longer reachable"))?;
+        let output = link.run_checked(&self.fingerprint_command, FINGERPRINT_TIMEOUT).await;
         // The output has the form `256 SHA256:... comment (ED25519)`.
-        let text = output.stdout_text();
-        text.split(' ').nth(1).map(str::to_owned).ok_or_else(|| failed(output.redacted_error_text()))
+        let text = output.map_err(|why| failed(&why))?;
+        text.split(' ').nth(1).map(str::to_owned).ok_or_else(|| failed("the container has no SSH host key"))
     }
 }
 

@@ -3,7 +3,7 @@
 pub(crate) mod tasks;
 pub(crate) mod args;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::json;
 
@@ -12,8 +12,6 @@ use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::listing::{self, Listing};
 use crate::component::pgbackrest::{DAMAGE_REMEDY, Dumps, FILES, cluster_zone};
 use crate::facts::{Fact, Needs};
-use crate::inventory::Host;
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
@@ -23,8 +21,7 @@ use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
-    let (backups, dumps) =
-        (hosts_with_role(&workspace.hosts, "backup"), hosts_with_role(&workspace.hosts, "dumps"));
+    let (backups, dumps) = (workspace.names_with_role("backup"), workspace.names_with_role("dumps"));
     if dumps.is_empty() || matches!(command, BackupCommand::Now { .. } | BackupCommand::Expire) {
         require_backup_hosts(&workspace, globals)?;
     }
@@ -106,17 +103,13 @@ fn print_dumps(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, F
     Ok(if is_any_empty { Exit::Differs } else { Exit::Clean })
 }
 
-fn hosts_with_role<'w>(hosts: &'w [Host], role: &str) -> Vec<&'w str> {
-    hosts.iter().filter(|host| host.has(role)).map(|host| host.name.as_str()).collect()
-}
-
 /// Returns the hosts with access to the backup repository, or an error if backups are not
 /// configured.
 pub(super) fn require_backup_hosts<'w>(
     workspace: &'w Workspace,
     globals: &Globals,
 ) -> Result<Vec<&'w str>, Failure> {
-    let names = hosts_with_role(&workspace.hosts, "backup");
+    let names = workspace.names_with_role("backup");
     if names.is_empty() {
         let message = format!("PostgreSQL backups are not configured in {}", globals.file.display());
         return Err(Failure::new(Reason::Usage, message).hint("add a [backup] table to enable them"));
@@ -126,16 +119,9 @@ pub(super) fn require_backup_hosts<'w>(
 
 /// Runs a read-only query on one host and returns its output.
 async fn query_host(ui: &Ui, workspace: &Workspace, name: &str, query: &str) -> Result<String, Failure> {
-    let asks = [query.to_owned()].into();
-    let needs = BTreeMap::from([(name.to_owned(), Needs { queries: asks, ..Needs::default() })]);
-    let reporter = Reporter::for_read_only(ui);
-    let observed = match connect::connect_probers(workspace, &[name], &reporter).await {
-        Ok(reached) => connect::observe(workspace, &reached, &needs, &reporter).await,
-        Err(failure) => Err(failure),
-    };
-    reporter.finish();
-    let failed = |why: &str| Failure::new(Reason::Host, format!("{name}: {why}"));
-    match observed?.facts.get(name).and_then(|facts| facts.query_outputs.get(query)) {
+    let observed = connect::observe_hosts(ui, workspace, &Needs::query(query).on(&[name])).await?;
+    let failed = |why: &str| Failure::on_host(name, why);
+    match observed.facts.get(name).and_then(|facts| facts.query_outputs.get(query)) {
         Some(Fact::Present(text)) => Ok(text.clone()),
         Some(Fact::Unreadable(why)) => Err(failed(why)),
         _ => Err(failed("the backup tools are not installed yet; run `hacluster apply`")),

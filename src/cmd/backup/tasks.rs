@@ -2,8 +2,6 @@
 //!
 //! The work is done on the hosts, by units and a script that `[backup]` installs.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
@@ -64,21 +62,18 @@ pub(crate) async fn run_backup(
     names: &[&str],
     kind: &str,
 ) -> Result<(), Failure> {
-    let reached = connect_to_hosts(ui, workspace, names).await?;
+    let reached = connect::connect_with_progress(ui, workspace, names).await?.ok;
     require_repository_host(workspace, &reached)?;
     let hosts = lock_cluster(ui, workspace, &reached, "backup now").await?;
     let mut stanzas = Vec::new();
     for host in reached.keys() {
-        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
-        let output =
-            hosts.run_checked(host, &start_backup_script(kind), START_TIMEOUT).await.map_err(failed)?;
+        let output = hosts.run_checked(host, &start_backup_script(kind), START_TIMEOUT).await?;
         stanzas.extend(output.lines().map(str::to_owned));
     }
     drop(hosts);
     let mut errors = Vec::new();
     for (host, link) in &reached {
-        let task = BackupTask { host, label: "backup now" };
-        let output = task.run(ui, link, &wait_for_backup_script(kind)).await?;
+        let output = run_task(ui, host, link, "backup now", &wait_for_backup_script(kind)).await?;
         if !output.success() {
             errors.push(format!("{host}: {}", output.redacted_error_text()));
         }
@@ -110,16 +105,15 @@ async fn run_maintenance(
     verb: &str,
 ) -> Result<Vec<MaintenanceResult>, Failure> {
     let mut results = Vec::new();
-    let reached = connect_to_hosts(ui, workspace, names).await?;
+    let reached = connect::connect_with_progress(ui, workspace, names).await?.ok;
     require_repository_host(workspace, &reached)?;
     for (host, link) in &reached {
-        let task = BackupTask { host, label: &format!("backup {verb}") };
-        let output = task.run(ui, link, &maintenance_script(verb)).await?;
+        let output = run_task(ui, host, link, &format!("backup {verb}"), &maintenance_script(verb)).await?;
         let host_results = MaintenanceResult::parse(&output.stdout_text());
         // `verify` also exits with an error if it finds a corrupt backup. That is a finding to report, not a
         // failure of the command.
         if !output.success() && (verb != VERIFY || host_results.is_empty()) {
-            return Err(task.failure(&output.redacted_error_text()));
+            return Err(Failure::on_host(host, output.redacted_error_text()));
         }
         results.extend(host_results);
     }
@@ -143,37 +137,18 @@ fn require_repository_host(workspace: &Workspace, reached: &connect::HostConnect
     }
 }
 
-async fn connect_to_hosts(
+/// Runs a long backup operation, and shows each line of its output as the progress.
+async fn run_task(
     ui: &Ui,
-    workspace: &Workspace,
-    names: &[&str],
-) -> Result<BTreeMap<String, Arc<Connection>>, Failure> {
+    host: &str,
+    link: &Connection,
+    label: &str,
+    script: &str,
+) -> Result<Output, Failure> {
     let reporter = Reporter::for_read_only(ui);
-    let reached = connect::connect_hosts(workspace, names, &reporter).await;
-    reporter.finish();
-    Ok(reached?.ok)
-}
-
-/// A long-running backup operation on one host, shown with a progress line.
-struct BackupTask<'w> {
-    host: &'w str,
-    label: &'w str,
-}
-
-impl BackupTask<'_> {
-    async fn run(&self, ui: &Ui, link: &Connection, script: &str) -> Result<Output, Failure> {
-        let reporter = Reporter::for_read_only(ui);
-        let host = self.host.to_owned();
-        reporter.event(Event::BatchStarted { host, steps: vec![self.label.to_owned()] });
-        let mut on_progress = |line: &str| {
-            reporter.event(Event::Progress { host: self.host.to_owned(), what: line.to_owned() });
-        };
-        let output = link.run(script, OPERATION_TIMEOUT, Some(&mut on_progress)).await;
-        reporter.finish();
-        output.map_err(|why| self.failure(&why.to_string()))
-    }
-
-    fn failure(&self, why: &str) -> Failure {
-        Failure::new(Reason::Host, format!("{}: {why}", self.host))
-    }
+    reporter.event(Event::BatchStarted { host: host.to_owned(), steps: vec![label.to_owned()] });
+    let mut on_progress =
+        |line: &str| reporter.event(Event::Progress { host: host.to_owned(), what: line.to_owned() });
+    let output = link.run(script, OPERATION_TIMEOUT, Some(&mut on_progress)).await;
+    output.map_err(|why| Failure::on_host(host, why))
 }

@@ -88,10 +88,8 @@ struct Nodes<'a> {
 impl<'a> Nodes<'a> {
     async fn connect(ui: &'a Ui, workspace: &Workspace, stores: &[&Store]) -> Result<Self, Failure> {
         let names: BTreeSet<&str> = stores.iter().map(|store| &*store.node).collect();
-        let reporter = Reporter::for_read_only(ui);
-        let reached = connect::connect_hosts(workspace, &Vec::from_iter(names), &reporter).await;
-        reporter.finish();
-        Ok(Self { ui, connections: reached?.ok })
+        let reached = connect::connect_with_progress(ui, workspace, &Vec::from_iter(names)).await?;
+        Ok(Self { ui, connections: reached.ok })
     }
 
     /// Runs a script on the store's node, with a progress line, and returns its output.
@@ -103,11 +101,7 @@ impl<'a> Nodes<'a> {
         let reporter = Reporter::for_read_only(self.ui);
         let steps = vec![format!("{label} {}", store.name)];
         reporter.event(Event::BatchStarted { host: store.node.clone(), steps });
-        let output = connection.run(script, TIMEOUT, None).await;
-        reporter.finish();
-        let failed = |why: String| Failure::new(Reason::Host, format!("{}: {why}", store.node));
-        let output = output.map_err(|error| failed(error.to_string()))?;
-        output.into_result().map_err(failed)
+        connection.run_checked(script, TIMEOUT).await.map_err(|why| Failure::on_host(&store.node, why))
     }
 
     /// Runs a command of the store's script.

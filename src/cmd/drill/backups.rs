@@ -47,8 +47,9 @@ async fn test_corruption_detection(
     scenario: &DrillScenario<'_>,
 ) -> Result<DrillCheck, Failure> {
     let (dir, name) = scenario.repository_and_stanza();
-    let output =
-        hosts.run(&scenario.targets[0].name, &corrupt_backup_script(&dir, &name), BACKUP_TIMEOUT).await?;
+    let output = hosts
+        .run_checked(&scenario.targets[0].name, &corrupt_backup_script(&dir, &name), BACKUP_TIMEOUT)
+        .await?;
     let (backup, found) = output.split_once('\n').unwrap_or((&output, ""));
     Ok(assess_detection(backup, &MaintenanceResult::parse(found)))
 }
@@ -73,7 +74,7 @@ async fn test_point_in_time_recovery(
     sleep(WRITE_PERIOD).await;
     let from = listener.elapsed_seconds();
     hosts
-        .run(
+        .run_checked(
             leader,
             &drill::sql_command(&format!("select pg_create_restore_point('{point}')"), port),
             COMMAND_TIMEOUT,
@@ -81,9 +82,10 @@ async fn test_point_in_time_recovery(
         .await?;
     let to = listener.elapsed_seconds();
     sleep(WRITE_PERIOD).await;
-    hosts.run(leader, &archive_wal_script(port), COMMAND_TIMEOUT).await?;
+    hosts.run_checked(leader, &archive_wal_script(port), COMMAND_TIMEOUT).await?;
     let (host, started) = (&scenario.targets[0].name, Instant::now());
-    let output = hosts.run(host, &rows_at_restore_point_script(&point, port + 10), BACKUP_TIMEOUT).await?;
+    let output =
+        hosts.run_checked(host, &rows_at_restore_point_script(&point, port + 10), BACKUP_TIMEOUT).await?;
     let restored = output.lines().filter_map(|line| line.parse().ok()).collect();
     let timeline = DrillTimeline::from_lines(&listener.lines(), listener.elapsed_seconds());
     Ok(assess_restore(host, &timeline, (from, to), &restored, started.elapsed().as_secs()))

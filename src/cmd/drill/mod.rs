@@ -84,7 +84,7 @@ async fn run_drill(
     // host is locked.
     hosts.check_unlocked().await?;
     let create_table = drill::sql_command(drill::CREATE_TABLE_SQL, scenario.port());
-    hosts.run(&scenario.leader.name, &create_table, COMMAND_TIMEOUT).await?;
+    hosts.run_checked(&scenario.leader.name, &create_table, COMMAND_TIMEOUT).await?;
     let mut members = hosts.links.clone();
     members.retain(|name, _| workspace.hosts.iter().any(|host| &host.name == name && host.has("patroni")));
     let (listener, witness) = (Listener::default(), drill::witness_script(&dsn::superuser_url(workspace)));
@@ -132,7 +132,7 @@ async fn inject_fault(
     let inject_on_host = async |(index, host): (usize, &&Host)| {
         sleep(Duration::from_secs(u64::from(scenario.stagger) * index as u64)).await;
         match scenario.fault_script(index) {
-            Some(script) => hosts.run(&host.name, &script, COMMAND_TIMEOUT).await.map(drop),
+            Some(script) => hosts.run_checked(&host.name, &script, COMMAND_TIMEOUT).await.map(drop),
             None => Ok(()),
         }
     };

@@ -66,10 +66,10 @@ fn print_manual_steps(ui: &Ui, workspace: &Workspace, table: &str) -> Result<(),
     let Some(playbook) = workspace.playbooks.iter().find(|playbook| playbook.name == table) else {
         return Ok(());
     };
-    let Some((text, span)) = &playbook.manual_steps else { return Ok(()) };
-    let location = SourceLocation { source: Arc::clone(&playbook.source), span: span.clone() };
+    let Some(steps) = &playbook.manual_steps else { return Ok(()) };
+    let location = SourceLocation { source: Arc::clone(&playbook.source), span: steps.span() };
     let text = workspace.renderer.line(
-        text,
+        steps.get_ref(),
         &location,
         &crate::inventory::template_variables(&workspace.inventory.context()),
     )?;

@@ -7,8 +7,6 @@ use crate::component::postgres::operations::tuning_report::{node_section, shared
 use crate::component::postgres::systems::memory::tuned_nodes;
 use crate::facts::Needs;
 use crate::inventory::product::postgres::server::Server;
-use crate::plan::ObservedState;
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
@@ -20,7 +18,8 @@ pub(super) fn explain_tuning(ui: &Ui, workspace: &Workspace) -> Result<Exit, Fai
         let failure = Failure::new(Reason::Usage, "cannot explain tuning: PostgreSQL is not enabled");
         return Err(failure.hint("add the table [postgres] to the inventory"));
     }
-    let observed = probe_hardware(ui, workspace)?;
+    let needs = Needs::default().on(&workspace.names_with_role("postgres"));
+    let observed = block_on(connect::observe_hosts(ui, workspace, &needs))??;
     let nodes = tuned_nodes(&workspace.inventory, &workspace.hosts, &observed.facts);
     let nodes = nodes.iter().map(|(host, node)| node_section(&host.name, node));
     let mut paragraphs = Vec::new();
@@ -37,17 +36,4 @@ pub(super) fn explain_tuning(ui: &Ui, workspace: &Workspace) -> Result<Exit, Fai
         ui.note(hint);
     }
     Ok(if observed.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable })
-}
-
-fn probe_hardware(ui: &Ui, workspace: &Workspace) -> Result<ObservedState, Failure> {
-    let members = workspace.hosts.iter().filter(|host| host.has("postgres"));
-    let names: Vec<&str> = members.map(|host| host.name.as_str()).collect();
-    let needs = names.iter().map(|name| ((*name).to_owned(), Needs::default())).collect();
-    let reporter = Reporter::for_read_only(ui);
-    let observed = block_on(async {
-        let reached = connect::connect_probers(workspace, &names, &reporter).await?;
-        connect::observe(workspace, &reached, &needs, &reporter).await
-    });
-    reporter.finish();
-    observed?
 }

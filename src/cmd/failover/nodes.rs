@@ -11,7 +11,7 @@ use crate::base::shell::{quote, words};
 use crate::exec::LockedHosts;
 use crate::inventory::Host;
 use crate::plan::{ObservedState, UnreachableKind};
-use crate::report::error::{Failure, Reason};
+use crate::report::error::Failure;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 use crate::workspace::connection::unlisted_nodes::UnlistedNode;
@@ -136,7 +136,6 @@ impl<'a> FailoverNodes<'a> {
     }
 
     async fn run(&self, host: &str, script: &str) -> Result<String, Failure> {
-        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {}", why.trim()));
-        self.hosts.run_checked(host, script, SCRIPT_TIMEOUT).await.map_err(failed)
+        Ok(self.hosts.run_checked(host, script, SCRIPT_TIMEOUT).await?)
     }
 }

@@ -37,14 +37,13 @@ pub(crate) fn discover(
     workspace: &Workspace,
     draft: &mut InventoryDraft,
 ) -> Result<BTreeMap<String, Facts>, Failure> {
-    let names: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
+    let names = workspace.host_names();
     let needs =
         Needs { queries: [NETWORK_PROBE.to_owned(), discovery::probe_script()].into(), ..Needs::default() };
-    let needs = names.iter().map(|name| ((*name).to_owned(), needs.clone())).collect();
     let reporter = Reporter::for_read_only(ui);
-    let result = block_on(async {
+    block_on(async {
         let reached = connect::connect_probers(workspace, &names, &reporter).await?;
-        let observed = connect::observe(workspace, &reached, &needs, &reporter).await?;
+        let observed = connect::observe(workspace, &reached, &needs.on(&names), &reporter).await?;
         if let Some(failed_host) = observed.unreachable.values().next() {
             let failure =
                 Failure::new(Reason::Unreachable, "cannot probe all nodes: the inventory was not written");
@@ -55,13 +54,11 @@ pub(crate) fn discover(
         let candidates = vip_candidates(draft, &observed.facts);
         let addresses = candidates.iter().map(ToString::to_string).collect();
         let lan = Some(LanNeeds { interface: network.interface, addresses });
-        let lan_needs = [(names[0].to_owned(), Needs { lan, ..Needs::default() })].into();
+        let lan_needs = Needs { lan, ..Needs::default() }.on(&names[..1]);
         let scan = probe_all(&reached.ok, &lan_needs, &reporter).await.ok.remove(names[0]);
         draft.vip = first_unused_address(&candidates, scan.and_then(|facts| facts.lan));
         Ok(observed.facts)
-    });
-    reporter.finish();
-    result?
+    })?
 }
 
 /// Records the shared subnet, the gateway and the default PostgreSQL version in `draft`, and

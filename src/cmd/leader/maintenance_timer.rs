@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 
 use crate::cmd::leader::args::MaintenanceCommand;
-use crate::exec::LockedHosts;
+use crate::exec::{HostError, LockedHosts};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const TIMER_UNIT: &str = "hacluster-maintenance";
@@ -18,7 +18,7 @@ pub(crate) async fn reset_resume_timers(
     hosts: &LockedHosts,
     members: impl Iterator<Item = &str>,
     command: MaintenanceCommand,
-) -> Result<(), String> {
+) -> Result<(), HostError> {
     let start_timer = match command {
         MaintenanceCommand::On { minutes: Some(minutes) } => format!(
             "\nexec systemd-run -q -G --unit={TIMER_UNIT} --on-active={minutes}min --timer-property=AccuracySec=1s \
@@ -27,8 +27,5 @@ pub(crate) async fn reset_resume_timers(
         _ => String::new(),
     };
     let script = format!("systemctl stop {TIMER_UNIT}.timer 2>/dev/null || :{start_timer}");
-    let run_on_host = async |host: &str| {
-        hosts.run_checked(host, &script, COMMAND_TIMEOUT).await.map_err(|why| format!("{host}: {why}"))
-    };
-    try_join_all(members.map(run_on_host)).await.map(drop)
+    try_join_all(members.map(|host| hosts.run_checked(host, &script, COMMAND_TIMEOUT))).await.map(drop)
 }

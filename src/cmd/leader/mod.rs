@@ -95,12 +95,11 @@ async fn send_request(
             ui.print(&format!("{remark}\n"))?;
         }
     }
-    let failed = |why: &str| Failure::new(Reason::Host, format!("{leader}: {}", why.trim()));
-    entry.finish(request.send(&hosts, &leader).await.map_err(|why| failed(&why)))?;
+    entry.finish(request.send(&hosts, &leader).await.map_err(|why| Failure::on_host(&leader, why.trim())))?;
     if let LeaderAction::Maintenance(command) = action {
-        let members = workspace.hosts.iter().filter(|host| host.has("patroni"));
-        let members = members.map(|host| host.name.as_str()).filter(|name| reached.ok.contains_key(*name));
-        maintenance_timer::reset_resume_timers(&hosts, members, command).await.map_err(|why| failed(&why))?;
+        let members = workspace.names_with_role("patroni").into_iter();
+        let members = members.filter(|name| reached.ok.contains_key(*name));
+        maintenance_timer::reset_resume_timers(&hosts, members, command).await?;
     }
     let seconds = started.elapsed().as_secs_f64();
     Ok(ui.print_success(&format!("{} ({seconds:.0} s)\n", request.success_message))?)

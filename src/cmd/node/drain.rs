@@ -9,7 +9,6 @@ use crate::cmd::outage::cluster_health::OutageKind;
 use crate::cmd::pipeline::snapshot::managed_host_names;
 use crate::cmd::runtime::block_on;
 use crate::inventory::Host;
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::connection::checkout::{self, UnlistedPolicy};
@@ -55,10 +54,7 @@ async fn lock<'a>(
     command: &str,
     policy: UnlistedPolicy<'_>,
 ) -> Result<Outage<'a>, Failure> {
-    let reporter = Reporter::for_read_only(ui);
-    let reached = connect::connect_hosts(workspace, &managed_host_names(workspace), &reporter).await;
-    reporter.finish();
-    let reached = reached?;
+    let reached = connect::connect_with_progress(ui, workspace, &managed_host_names(workspace)).await?;
     if !reached.ok.contains_key(&host.name) {
         let message = format!("cannot {command} {}: the node is unreachable", host.name);
         let cause = reached.failed.get(&host.name).map(|error| &error.why);

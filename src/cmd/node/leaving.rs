@@ -83,7 +83,7 @@ mod tests {
     use crate::facts::services::patroni::PatroniFact;
     use crate::facts::{Fact, Facts};
     use crate::plan::ObservedState;
-    use crate::transport::fake::FakeConnection;
+    use crate::transport::tests::fake::FakeConnection;
 
     #[tokio::test]
     async fn a_leaving_primary_probes_again_if_its_replica_has_not_published_its_lag() {

@@ -69,10 +69,7 @@ pub(crate) fn run(ui: &Ui, globals: &Globals, args: &RemoveArgs) -> Result<Exit,
 /// These actions share one async function because a connection cannot outlive the runtime that opened it.
 async fn retire_node(ui: &Ui, workspace: &mut Workspace, args: &RemoveArgs) -> Result<(), Failure> {
     let (name, policy) = (args.name.as_str(), UnlistedPolicy::Removing(&args.name));
-    let reporter = Reporter::for_read_only(ui);
-    let connected = connect_to_cluster(workspace, args, &reporter).await;
-    reporter.finish();
-    let (reached, former) = connected?;
+    let (reached, former) = connect_to_cluster(workspace, args, &Reporter::for_read_only(ui)).await?;
     checkout::check(ui, workspace, &reached.ok, policy).await?;
     let pending = describe_pending_changes(&unrelated_pending_changes(ui, workspace, name, &reached).await?);
     if let Some((address, observed)) = former {

@@ -190,12 +190,8 @@ impl<'a> Outage<'a> {
 
     /// Runs a short script in the SSH session. `action` completes the error message "cannot ...".
     pub(super) async fn run_command(&self, host: &str, action: &str, script: &Script) -> Result<(), Failure> {
-        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: cannot {action}: {why}"));
-        self.hosts
-            .run_checked(host, &script.standalone(None), COMMAND_TIMEOUT)
-            .await
-            .map(drop)
-            .map_err(failed)
+        let result = self.hosts.run_checked(host, &script.standalone(None), COMMAND_TIMEOUT).await;
+        result.map(drop).map_err(|error| Failure::on_host(host, format!("cannot {action}: {}", error.cause)))
     }
 
     /// Runs a long script that must survive the loss of the SSH session, and shows its progress.

@@ -175,9 +175,7 @@ async fn inspect_node(
         |why: String| Failure::new(Reason::Host, format!("cannot list the updates of {host}: {why}"));
     let script =
         inspect_script(workspace, observed, host).standalone(workspace.inventory.network.proxy.as_deref());
-    let output =
-        connection.run(&script, INSPECT_TIMEOUT, None).await.map_err(|error| failed(error.to_string()))?;
-    Ok(NodeState::parse(&output.into_result().map_err(failed)?))
+    Ok(NodeState::parse(&connection.run_checked(&script, INSPECT_TIMEOUT).await.map_err(failed)?))
 }
 
 /// Fails before the first change if the run could not finish, or would cause downtime that is not allowed.

@@ -62,6 +62,6 @@ async fn prepare_members(ui: &Ui, workspace: &Workspace) -> Result<UnlockedHosts
     let primary = primary.ok_or_else(|| Failure::new(Reason::Host, "the temporary copy has no primary"))?;
     let members = UnlockedHosts::new(ui, workspace, reached.ok, "rehearse", UnlistedPolicy::Refuse).await?;
     let create_table = drill::sql_command(drill::CREATE_TABLE_SQL, workspace.inventory.postgres.port);
-    members.run(&primary, &create_table, Duration::from_mins(1)).await?;
+    members.run_checked(&primary, &create_table, Duration::from_mins(1)).await?;
     Ok(members)
 }

@@ -1,9 +1,7 @@
 //! `secrets init`: creates the secrets file, or encrypts an existing plaintext one.
 
-use crate::cmd::pipeline::snapshot;
 use crate::cmd::runtime::block_on;
 use crate::playbook::expand::needs;
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::SecretsFileForm;
@@ -60,15 +58,7 @@ fn recipients_hint() -> String {
 /// Creates the secrets, unless a host has already been set up with other secrets. The first `plan` applies
 /// the same rule.
 fn create_secrets(ui: &Ui, mut workspace: Workspace) -> Result<Exit, Failure> {
-    let reporter = Reporter::for_read_only(ui);
-    let observed = block_on(async {
-        let reached =
-            connect::connect_probers(&workspace, &snapshot::managed_host_names(&workspace), &reporter)
-                .await?;
-        connect::observe(&workspace, &reached, &needs(&workspace.resources), &reporter).await
-    });
-    reporter.finish();
-    let observed = observed??;
+    let observed = block_on(connect::observe_hosts(ui, &workspace, &needs(&workspace.resources)))??;
     observed.check_ledger_formats()?;
     workspace.init_secrets(&observed, ui)?;
     Ok(Exit::Clean)

@@ -34,7 +34,7 @@ use crate::exec::HostResults;
 use crate::plan::ledger::Ledger;
 use crate::report::ui::{Ui, UiOptions};
 use crate::secrets::{DecryptionPaths, Secrets, SecretsStore};
-use crate::transport::fake::FakeConnection;
+use crate::transport::tests::fake::FakeConnection;
 use crate::transport::{Connection, Output, Prober};
 use crate::workspace::Workspace;
 use crate::workspace::connection::connect;

@@ -57,10 +57,6 @@ impl MonitoringNodes {
 
 async fn run<T: DeserializeOwned>(link: &Connection, arguments: &[&str]) -> Result<T, String> {
     let arguments: String = arguments.iter().map(|argument| format!(" {}", quote(argument))).collect();
-    let output =
-        link.run(&format!("{SCRIPT}{arguments}"), TIMEOUT, None).await.map_err(|error| error.to_string())?;
-    if !output.success() {
-        return Err(output.redacted_error_text());
-    }
-    serde_json::from_str(&output.stdout_text()).map_err(|error| format!("unexpected response: {error}"))
+    let output = link.run_checked(&format!("{SCRIPT}{arguments}"), TIMEOUT).await?;
+    serde_json::from_str(&output).map_err(|error| format!("unexpected response: {error}"))
 }

@@ -38,10 +38,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     if let Some(address) = cluster.inventory.vip.edge.map(|address| address.to_string()) {
         let holders = cluster.view.addresses.get(&address).cloned().unwrap_or_default();
         let vip = VipStatus { address, holders, by: None, known: !cluster.has_unreachable_host("edge") };
-        let (text, severity) = vip.summary();
-        section.lines.push(("edge VIP", text, severity));
-        section.findings = vip.condition(None);
-        section.outages.extend(vip.is_down(None).then_some("vip.edge"));
+        vip.add_to_section(&mut section, "edge VIP", "vip.edge", None);
         section.values.insert("edge_vip", json!(vip));
     }
     let read = |host: &Host| {

@@ -84,14 +84,11 @@ impl ResourceKind for EtcdAuth {
             BASE64.encode(self.prefix.as_bytes()),
             BASE64.encode(&range_end(&self.prefix))
         );
+        let marks: String =
+            self.marks.iter().map(|(user, mark)| write_fingerprint_command(user, mark)).collect();
         Script::new(format!(
             "{ETCD_API}\nroot={root} user={user}\netcd_login {ca} {identity} \"$root\" {endpoints}\n\
              etcd_enable_auth \"$root\" {name} \"$user\" {permission}\n{marks}",
-            marks = self
-                .marks
-                .iter()
-                .map(|(user, mark)| write_fingerprint_command(user, mark))
-                .collect::<String>(),
             root = password(&self.root_password),
             user = password(&self.user_password),
             ca = quote(&self.ca),
@@ -108,9 +105,7 @@ impl ResourceKind for EtcdAuth {
         self.user_password = secrets.get(&format!("etcd.{}", self.user)).cloned();
         let accounts = [("root", &self.root_password), (self.user.as_str(), &self.user_password)];
         let fingerprints = accounts.into_iter().filter_map(|(user, password)| {
-            password
-                .as_ref()
-                .map(|password| (user.to_owned(), password_fingerprint(&secrets.authority, user, password)))
+            Some((user.to_owned(), password_fingerprint(&secrets.authority, user, password.as_ref()?)))
         });
         self.marks = fingerprints.collect();
         Ok(())

@@ -18,6 +18,11 @@ fn members_on_host<'a>(
     selected.map(|(name, _)| name)
 }
 
+fn is_healthy_voter(name: &str, etcd: &EtcdView) -> bool {
+    etcd.healthy.iter().any(|healthy| healthy == name)
+        && etcd.members.iter().any(|m| m.name == name && !m.is_learner)
+}
+
 /// An etcd cluster as a group, in which each member has one vote.
 #[derive(Debug)]
 pub(crate) struct EtcdGroup {
@@ -81,12 +86,10 @@ impl EtcdGroup {
             // and keep its quorum, so refusing would block every change.
             return None;
         }
-        let has_vote = |name: &String| etcd.members.iter().any(|m| &m.name == name && !m.is_learner);
-        let is_healthy_voter = |name: &&String| etcd.healthy.contains(name) && has_vote(name);
-        let lost =
-            members_on_host(host, member, etcd).filter(is_healthy_voter).count().cast_signed().min(max_down);
+        let at_stake = members_on_host(host, member, etcd).filter(|name| is_healthy_voter(name, etcd));
+        let lost = at_stake.count().cast_signed().min(max_down);
         (etcd.margin() - lost < 0).then(|| {
-            let healthy = etcd.healthy.iter().filter(|name| has_vote(name)).count();
+            let healthy = etcd.healthy.iter().filter(|name| is_healthy_voter(name, etcd)).count();
             let voters = etcd.voters();
             let unknown = etcd
                 .members
@@ -142,11 +145,9 @@ impl Group for EtcdGroup {
 
     /// Returns whether every selected member is a healthy voter.
     fn is_member_healthy(&self, host: &str, member: Option<&str>, view: &View) -> bool {
-        let is_voter =
-            |name: &String| self.etcd(view).members.iter().any(|m| &m.name == name && !m.is_learner);
-        let mut selected = members_on_host(host, member, self.etcd(view)).peekable();
-        selected.peek().is_some()
-            && selected.all(|name| self.etcd(view).healthy.contains(name) && is_voter(name))
+        let etcd = self.etcd(view);
+        let mut selected = members_on_host(host, member, etcd).peekable();
+        selected.peek().is_some() && selected.all(|name| is_healthy_voter(name, etcd))
     }
 
     fn leader_host(&self, view: &View) -> Option<String> {
@@ -165,14 +166,10 @@ impl Group for EtcdGroup {
     }
 
     fn newly_unhealthy(&self, before: &View, now: &View) -> Vec<(String, String)> {
-        let is_still_member = |name: &&String| self.etcd(now).members.iter().any(|m| m.name == **name);
-        let failed = self
-            .etcd(before)
-            .healthy
-            .iter()
-            .filter(|name| !self.etcd(now).healthy.contains(name))
-            .filter(is_still_member);
-        failed.filter_map(|name| Some((self.etcd(before).hosts.get(name)?.clone(), name.clone()))).collect()
+        let (before, now) = (self.etcd(before), self.etcd(now));
+        let is_still_member = |name: &&String| now.members.iter().any(|m| m.name == **name);
+        let failed = before.healthy.iter().filter(|name| !now.healthy.contains(name)).filter(is_still_member);
+        failed.filter_map(|name| Some((before.hosts.get(name)?.clone(), name.clone()))).collect()
     }
 
     /// Lists the members that are unhealthy or unknown, the number of healthy members, and the
@@ -199,7 +196,7 @@ impl Group for EtcdGroup {
     ) -> Result<Option<Handover>, Refusal> {
         let etcd = self.etcd(view);
         let is_leader = |name: &&String| etcd.leader.as_ref() == Some(*name);
-        let Some(from) = members_on_host(host, member, self.etcd(view))
+        let Some(from) = members_on_host(host, member, etcd)
             .find(is_leader)
             .filter(|_| self.transfers_leadership && etcd.voters() > 1)
         else {
@@ -223,15 +220,15 @@ impl Group for EtcdGroup {
     /// Describes the removal of members, both those whose data is deleted and those that the
     /// remaining members evict.
     fn describe_removal(&self, departures: &Departures, view: &View) -> Option<String> {
+        let etcd = self.etcd(view);
         let is_departing =
             |row: &&EtcdRow| departures.members.contains(&row.name) || departures.members.contains(&row.id);
         let (departing, remaining): (Vec<&EtcdRow>, Vec<&EtcdRow>) =
-            self.etcd(view).members.iter().partition(is_departing);
+            etcd.members.iter().partition(is_departing);
         let display_name =
             |row: &&EtcdRow| if row.name.is_empty() { row.id.clone() } else { row.name.clone() };
         let names = departing.iter().map(display_name).collect::<Vec<_>>().join(", ");
-        let (before, after) =
-            (self.etcd(view).tally(&self.etcd(view).members), self.etcd(view).tally(remaining));
+        let (before, after) = (etcd.tally(&etcd.members), etcd.tally(remaining));
         (!departing.is_empty()).then(|| {
             format!(
                 "{} loses {names}; voting members: {} before, {} after; \

@@ -37,7 +37,7 @@ pub(crate) fn check(text: &str) -> Vec<Finding> {
     let number = |key: &str| get(key).and_then(|s| Some((s.line, s.value.parse::<u64>().ok()?)));
     if let (Some((_, heartbeat)), Some((line, election))) =
         (number("ETCD_HEARTBEAT_INTERVAL"), number("ETCD_ELECTION_TIMEOUT"))
-        && election < heartbeat * 5
+        && election < heartbeat.saturating_mul(5)
     {
         let message = format!(
             "ETCD_ELECTION_TIMEOUT is {election}, less than 5 times the heartbeat interval of {heartbeat}"

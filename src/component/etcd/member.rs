@@ -45,11 +45,6 @@ pub struct EtcdMember {
 }
 
 impl EtcdMember {
-    /// Returns the planned members that could not be probed.
-    fn unobserved_members<'a>(&'a self, etcd: &EtcdView) -> Vec<&'a str> {
-        etcd.unobserved(parse_members(&self.cluster).map(|(name, _)| name))
-    }
-
     /// Finds this member in the member list. The peer URL also matches, because a member has no
     /// name until it first starts.
     pub(crate) fn row<'a>(&self, etcd: &'a EtcdView) -> Option<&'a EtcdRow> {
@@ -128,7 +123,6 @@ impl EtcdMember {
             login = self.login_script(),
             others = self.other_endpoints(),
             data = quote(&self.data),
-            remove = remove,
             add = quote(&format!("{{\"peerURLs\":[\"{}\"],\"isLearner\":true}}", self.peer)),
             initial = self.bootstrap_script("existing", change.new_value("cluster").unwrap_or_default()),
         )
@@ -187,31 +181,25 @@ impl ResourceKind for EtcdMember {
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
+        let etcd = &cluster.services.etcd;
+        let unobserved = etcd.unobserved(parse_members(&self.cluster).map(|(name, _)| name));
         match self.actual_state(host, cluster) {
             ActualState::Fields(have) if Some(&have) == self.desired_state().as_ref() => Change::None,
             ActualState::Unreadable(reason) => Change::Unreadable(reason),
             ActualState::Fields(have) if have.get("member").is_some_and(|m| m == LEARNER) => {
-                let id = self.row(&cluster.services.etcd).map(|m| m.id.clone()).unwrap_or_default();
-                let field = |name: &str, from: &str, to| FieldChange {
-                    name: name.to_owned(),
-                    from: from.to_owned(),
-                    to,
-                };
-                Change::Update(vec![field("start", LEARNER, "promote".to_owned()), field("id", "", id)])
+                let id = self.row(etcd).map(|m| m.id.clone()).unwrap_or_default();
+                let start = FieldChange { from: LEARNER.to_owned(), ..FieldChange::new("start", "promote") };
+                Change::Update(vec![start, FieldChange::new("id", id)])
             }
-            _ if cluster.services.etcd.has_split_brain() => Change::Refused(
+            _ if etcd.has_split_brain() => Change::Refused(
                 "cannot join etcd: two separate clusters are running (split brain)".to_owned(),
             ),
-            _ if cluster.services.etcd.is_formed => self.join_plan(&cluster.services.etcd, host),
-            _ if !self.unobserved_members(&cluster.services.etcd).is_empty() => Change::Unreadable(format!(
+            _ if etcd.is_formed => self.join_plan(etcd, host),
+            _ if !unobserved.is_empty() => Change::Unreadable(format!(
                 "cannot determine whether an etcd cluster exists: {} could not be probed",
-                self.unobserved_members(&cluster.services.etcd).join(", ")
+                unobserved.join(", ")
             )),
-            _ => Change::Create(vec![FieldChange {
-                name: "start".to_owned(),
-                from: String::new(),
-                to: "first".to_owned(),
-            }]),
+            _ => Change::Create(vec![FieldChange::new("start", "first")]),
         }
     }
 

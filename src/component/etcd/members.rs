@@ -11,6 +11,7 @@ use crate::facts::services::etcd::{EtcdRow, EtcdView};
 use crate::facts::{Facts, Needs, View};
 use crate::playbook::resource::change::{self, ActualState, Change, FieldChange, Fields, fields};
 use crate::playbook::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
+use crate::report::text::pluralize;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -44,10 +45,6 @@ fn count_votes(rows: &[&EtcdRow], etcd: &EtcdView) -> (usize, usize) {
     (healthy, voters.count())
 }
 
-fn spare_votes((healthy, voters): (usize, usize)) -> isize {
-    margin(healthy, voters)
-}
-
 /// Returns the reason why the departing members cannot be removed now, if there is one.
 fn removal_refusal(etcd: &EtcdView, departing: &[&EtcdRow], remaining: &[&EtcdRow]) -> Option<String> {
     let names = comma_list(departing.iter().map(|row| display_name(row)));
@@ -65,7 +62,7 @@ fn removal_refusal(etcd: &EtcdView, departing: &[&EtcdRow], remaining: &[&EtcdRo
         return Some(format!("cannot remove {names}: etcd has no leader"));
     }
     let (healthy, voters) = count_votes(remaining, etcd);
-    (spare_votes((healthy, voters)) < 0).then(|| {
+    (margin(healthy, voters) < 0).then(|| {
         format!(
             "cannot remove {names}: only {healthy} of {voters} remaining etcd members are healthy, \
              and quorum requires {}; restore the unhealthy members first",
@@ -112,14 +109,8 @@ impl ResourceKind for EtcdMembers {
     }
 
     fn actual_state(&self, _host: &Facts, cluster: &View) -> ActualState {
-        let mut others: Vec<&str> = cluster
-            .services
-            .etcd
-            .members
-            .iter()
-            .filter(|row| !self.is_planned(row))
-            .map(display_name)
-            .collect();
+        let unplanned = cluster.services.etcd.members.iter().filter(|row| !self.is_planned(row));
+        let mut others: Vec<&str> = unplanned.map(display_name).collect();
         others.sort_unstable();
         let names = self.planned().map(|(name, _)| name).chain(others);
         ActualState::Fields(fields([("members", &comma_list(names))]))
@@ -141,15 +132,14 @@ impl ResourceKind for EtcdMembers {
             return Change::None;
         };
         let all: Vec<&EtcdRow> = etcd.members.iter().collect();
-        let describe = |votes: (usize, usize)| {
-            let tolerated = spare_votes(votes).max(0);
-            let failures = if tolerated == 1 { "failure" } else { "failures" };
-            format!("{} of {} healthy, {tolerated} member {failures} tolerated", votes.0, votes.1)
+        let describe = |(healthy, voters): (usize, usize)| {
+            let failures = pluralize(margin(healthy, voters).max(0).cast_unsigned(), "member failure");
+            format!("{healthy} of {voters} healthy, {failures} tolerated")
         };
-        let field = |name: &str, from: String, to: String| FieldChange { name: name.to_owned(), from, to };
-        rows.push(field("votes", describe(count_votes(&all, etcd)), describe(count_votes(&remaining, etcd))));
+        let (from, to) = (describe(count_votes(&all, etcd)), describe(count_votes(&remaining, etcd)));
+        rows.push(FieldChange { name: "votes".to_owned(), from, to });
         let ids = departing.iter().map(|row| row.id.as_str()).collect::<Vec<_>>().join(" ");
-        rows.push(field("removes", String::new(), ids));
+        rows.push(FieldChange::new("removes", ids));
         Change::Update(rows)
     }
 

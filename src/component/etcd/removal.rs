@@ -7,17 +7,6 @@ use crate::playbook::resource::change::{ActualState, fields};
 use crate::playbook::resource::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 impl EtcdMember {
-    /// Returns the state that is left of a member being removed: its data, or its entry in the
-    /// member list.
-    fn remaining_state(&self, host: &Facts, cluster: &View) -> ActualState {
-        match self.actual_state(host, cluster) {
-            ActualState::Absent if self.row(&cluster.services.etcd).is_some() => {
-                ActualState::Fields(fields([("member", "has a vote")]))
-            }
-            other => other,
-        }
-    }
-
     /// Returns the script that removes the member. The member leaves the cluster first, unless the
     /// whole cluster is being removed. Its unit may already be stopped and deleted while its data
     /// remains.
@@ -36,8 +25,14 @@ impl Removable for EtcdMember {
         RemovalPolicy::WithData { stage: RemovalStage::Members, why: "it holds data", lost }
     }
 
+    /// Returns the state that is left of the member: its data, or its entry in the member list.
     fn state_to_remove(&self, host: &Facts, cluster: &View) -> Option<ActualState> {
-        Some(self.remaining_state(host, cluster))
+        Some(match self.actual_state(host, cluster) {
+            ActualState::Absent if self.row(&cluster.services.etcd).is_some() => {
+                ActualState::Fields(fields([("member", "has a vote")]))
+            }
+            other => other,
+        })
     }
 
     fn prepare_removal(&mut self, last: bool) {

@@ -18,7 +18,9 @@ pub(crate) fn unenforced_rules(inventory: &Inventory) -> Vec<Problem> {
     let allow: Vec<Cidr> = allow.filter_map(|network| Cidr::parse(network.as_str()?).ok()).collect();
     let proxies: Vec<Ipv4Addr> =
         inventory.hosts().iter().filter(|host| host.has("haproxy")).map(|host| host.address).collect();
-    let is_admitted = |network: Cidr| allow.is_empty() || allow.iter().any(|own| overlaps(*own, network));
+    let is_admitted = |network: Cidr| {
+        allow.is_empty() || allow.iter().any(|own| own.range().overlap(network.range()).is_some())
+    };
     let rules = inventory.postgres.hba.iter().enumerate();
     let rules = rules.filter(|(_, rule)| rule.instance == PostgresInstance::Cluster);
     let problem = |(index, rule): (usize, &PostgresHba)| {
@@ -54,8 +56,4 @@ fn describe_bypass(
         }
     };
     is_bypassed.then(|| format!("{network} can log in with a password"))
-}
-
-fn overlaps(one: Cidr, other: Cidr) -> bool {
-    one.contains(other.network()) || other.contains(one.network())
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::shell::{quote, words};
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::playbook::resource::change::{self, ActualState, Change, Fields};
+use crate::playbook::resource::change::{ActualState, Change, Fields};
 use crate::playbook::resource::{
     BundleFile, File, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver,
     ResourceKind, Script,
@@ -109,10 +109,6 @@ impl ResourceKind for Images {
             }
             other => other,
         }
-    }
-
-    fn diff(&self, host: &Facts, cluster: &View) -> Change {
-        change::compare(self.desired_state(), self.actual_state(host, cluster))
     }
 
     fn required_bundle_files(&self, change: &Change) -> Vec<BundleFile> {

@@ -36,8 +36,12 @@ pub struct K3sMember {
 }
 
 impl K3sMember {
-    fn url(&self, address: &str) -> String {
-        format!("https://{address}:{}", self.port)
+    /// Plans the start of this server, which joins through the server at `address` if there is one.
+    fn plan_start(&self, start: &str, address: Option<&str>) -> Change {
+        let url = address.map(|address| format!("https://{address}:{}", self.port));
+        let mut rows = vec![FieldChange::new("start", start)];
+        rows.extend(url.map(|url| FieldChange::new("server", url)));
+        Change::Create(rows)
     }
 
     /// Returns whether this server is in etcd's member list. The address also matches, because a
@@ -54,13 +58,8 @@ impl K3sMember {
     /// Plans the start of a new cluster. The first server in the inventory bootstraps it, and the
     /// others join that server.
     fn plan_bootstrap(&self) -> Change {
-        match parse_members(&self.cluster).next() {
-            Some((name, address)) if name != self.name => Change::Create(vec![
-                FieldChange::new("start", "first"),
-                FieldChange::new("server", self.url(address)),
-            ]),
-            _ => Change::Create(vec![FieldChange::new("start", "first")]),
-        }
+        let first = parse_members(&self.cluster).next().filter(|(name, _)| *name != self.name);
+        self.plan_start("first", first.map(|(_, address)| address))
     }
 
     /// Plans how this server joins the existing cluster through a healthy server.
@@ -71,10 +70,7 @@ impl K3sMember {
         let is_healthy_peer =
             |(name, _): &(&str, &str)| *name != self.name && k3s.healthy.iter().any(|member| member == name);
         match parse_members(&self.cluster).find(is_healthy_peer) {
-            Some((_, address)) => Change::Create(vec![
-                FieldChange::new("start", "join"),
-                FieldChange::new("server", self.url(address)),
-            ]),
+            Some((_, address)) => self.plan_start("join", Some(address)),
             None => Change::Refused(
                 "cannot join the existing K3s cluster: none of its servers is healthy".to_owned(),
             ),
@@ -175,9 +171,5 @@ impl Removable for K3sMember {
     fn removal_policy(&self) -> RemovalPolicy {
         let lost = format!("the Kubernetes datastore of {}", self.name);
         RemovalPolicy::WithData { stage: RemovalStage::Members, why: "it holds data", lost }
-    }
-
-    fn state_to_remove(&self, host: &Facts, cluster: &View) -> Option<ActualState> {
-        Some(self.actual_state(host, cluster))
     }
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::facts::{Health, View};
 use crate::inventory::VirtualRouter;
-use crate::report::section::{HealthFindings, LineSeverity, StatusContext, StatusSection};
+use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 
 /// A VIP and the hosts that hold it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -36,7 +36,23 @@ impl VipStatus {
         Self { address, holders: holders.into_iter().chain(reported_holder).collect(), by, known }
     }
 
-    pub(crate) fn summary(&self) -> (String, LineSeverity) {
+    /// Adds the VIP's summary line, findings and outage to `section`. `key` is the VIP's key in the
+    /// inventory. `leader` is the host that should hold the VIP, or `None` if any host may hold it.
+    pub(crate) fn add_to_section(
+        &self,
+        section: &mut StatusSection,
+        title: &'static str,
+        key: &'static str,
+        leader: Option<&str>,
+    ) {
+        let (text, severity) = self.summary();
+        section.lines.push((title, text, severity));
+        let (health, message) = self.assess(leader);
+        section.findings.add(health, message);
+        section.outages.extend(self.is_down(leader).then_some(key));
+    }
+
+    fn summary(&self) -> (String, LineSeverity) {
         let source = self.by.as_ref().map(|by| format!(" (reported by {by})")).unwrap_or_default();
         let (holder_names, tone) = match (&*self.holders, self.known) {
             ([], true) => ("no node".to_owned(), LineSeverity::Critical),
@@ -47,7 +63,7 @@ impl VipStatus {
     }
 
     /// Returns whether the VIP leads to no host, or to a host other than `leader`.
-    pub(crate) fn is_down(&self, leader: Option<&str>) -> bool {
+    fn is_down(&self, leader: Option<&str>) -> bool {
         match leader {
             _ if self.holders.is_empty() => self.known,
             Some(leader) => !self.holders.iter().any(|holder| holder == leader),
@@ -55,24 +71,19 @@ impl VipStatus {
         }
     }
 
-    /// Returns the VIP's problems. `leader` is the host that should hold the VIP, or `None` if any
-    /// host may hold it.
-    pub(crate) fn condition(&self, leader: Option<&str>) -> HealthFindings {
-        let (mut problems, address) = (HealthFindings::default(), &self.address);
-        match (self.holders.as_slice(), leader) {
-            ([], _) if self.known => problems.problems.push(format!("no node holds the VIP {address}")),
-            ([], _) => problems.unknown.push(format!("the holder of the VIP {address} is unknown")),
+    /// Returns the VIP's health, with the finding to report unless the VIP is healthy.
+    fn assess(&self, leader: Option<&str>) -> (Health, String) {
+        let address = &self.address;
+        let problem = match (self.holders.as_slice(), leader) {
+            ([], _) if self.known => format!("no node holds the VIP {address}"),
+            ([], _) => return (Health::Unknown, format!("the holder of the VIP {address} is unknown")),
             ([holder], Some(leader)) if holder != leader => {
-                problems
-                    .problems
-                    .push(format!("the VIP {address} is on {holder}, but the primary is {leader}"));
+                format!("the VIP {address} is on {holder}, but the primary is {leader}")
             }
-            ([_], _) => {}
-            (many, _) => {
-                problems.problems.push(format!("the VIP {address} is on {} at once", many.join(" and ")));
-            }
-        }
-        problems
+            ([_], _) => return (Health::Healthy, String::new()),
+            (many, _) => format!("the VIP {address} is on {} at once", many.join(" and ")),
+        };
+        (Health::Unhealthy, problem)
     }
 }
 
@@ -89,22 +100,16 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let mut section = StatusSection { values: [("vip", Value::Null)].into(), ..StatusSection::default() };
     for router in cluster.routers {
         let vip = VipStatus::new(cluster, router);
-        let (text, tone) = vip.summary();
-        let leader = expected_holder(router, cluster.view);
-        section.findings.extend(vip.condition(leader));
-        if vip.is_down(leader) {
-            section.outages.push(if router.name == "database" { "vip.database" } else { "vip.kubernetes" });
-        }
-        let (title, key) = if router.name == "database" {
+        let (title, key, json_key) = if router.name == "database" {
             let holds = |host: &str| Value::Bool(vip.holders.iter().any(|holder| holder == host));
             let cells = cluster.hosts.iter().map(|host| (host.name.clone(), vec![holds(&host.name)]));
             (section.columns, section.cells) = (&[("VIP", "holds_vip")], cells.collect());
-            ("VIP", "vip")
+            ("VIP", "vip.database", "vip")
         } else {
-            ("K3s API VIP", "kubernetes_vip")
+            ("K3s API VIP", "vip.kubernetes", "kubernetes_vip")
         };
-        section.lines.push((title, text, tone));
-        section.values.insert(key, json!(vip));
+        vip.add_to_section(&mut section, title, key, expected_holder(router, cluster.view));
+        section.values.insert(json_key, json!(vip));
     }
     section
 }

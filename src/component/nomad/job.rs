@@ -61,10 +61,6 @@ impl ResourceKind for NomadJob {
         self.name.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.queries.insert(report_query());
     }

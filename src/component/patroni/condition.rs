@@ -3,15 +3,10 @@
 
 use super::promotion_hook;
 use super::synchronous::SynchronousSettings;
+use crate::facts::Health;
 use crate::facts::services::patroni::is_leader;
-use crate::facts::{Health, ObservedHealth};
 use crate::inventory::Host;
 use crate::report::section::{HealthFindings, StatusContext};
-
-/// Returns a suffix such as ` (node2 says so)` if the health was probed from another host.
-fn source_suffix(known: &ObservedHealth<'_>) -> String {
-    known.reported_by.map(|observer| format!(" (reported by {observer})")).unwrap_or_default()
-}
 
 pub(super) fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
     let patroni = &cluster.view.services.patroni;
@@ -80,7 +75,7 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
         }
         return;
     };
-    let source = source_suffix(&known);
+    let source = known.reported_by.map(|by| format!(" (reported by {by})")).unwrap_or_default();
     match (known.health, patroni.status_of(name)) {
         (Health::Healthy, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
             problems.problems.push(format!("{name} is not on the primary's timeline{source}"));

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::dotted::leaf_text;
 use super::dynamic_config::PatroniConfig;
 use crate::base::shell::quote;
 use crate::inventory::product::postgres::extensions::lists_library;
@@ -26,10 +27,9 @@ impl PatroniConfig {
             .map(|(name, ..)| name.replace('.', r"\."))
             .collect();
         let removed_pattern = if removed.is_empty() { "^".to_owned() } else { removed.join("|") };
-        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let wanted = wanted.iter().filter(|(_, value)| !value.is_null());
         let settings: Vec<String> =
-            wanted.map(|(name, value)| quote(&format!("{name}={}", text(value)))).collect();
+            wanted.map(|(name, value)| quote(&format!("{name}={}", leaf_text(value)))).collect();
         let settings = [settings, self.preload_override()].concat();
         let script = format!(
             "{DRY_RUN_FUNCTIONS}\n{}postgres_trial {} {} {} {}",

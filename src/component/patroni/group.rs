@@ -23,14 +23,6 @@ fn pause_refusal(patroni: &PatroniView) -> Option<Refusal> {
     is_paused.then(|| Refusal::new(RefusalReason::Paused, message))
 }
 
-/// Returns whether a member has a pending restart for a lowered limit such as `max_connections`,
-/// but is not streaming. Such a standby cannot learn that the primary has restarted with the lower
-/// value.
-fn cannot_receive_lowered_setting(host: &str, view: &View) -> bool {
-    !view.services.patroni.is_healthy(host)
-        && pending_settings(host, &view.services.patroni).iter().any(PendingSetting::lowers_standby_limit)
-}
-
 /// Returns a switchover between the members named `from` and `to`.
 pub(crate) fn switchover_between(from: String, to: String) -> Handover {
     Handover { operation: "switchover", from, to_id: to.clone(), to, client_impact: SWITCHOVER_IMPACT }
@@ -129,20 +121,14 @@ impl Group for PatroniGroup {
     /// Returns whether the leader is running and, if there are other members, at least one of them
     /// is streaming.
     fn is_healthy(&self, view: &View) -> bool {
-        let Some(leader) = view.services.patroni.leader_host() else { return false };
-        let streaming = view
-            .services
-            .patroni
-            .statuses
-            .keys()
-            .filter(|host| view.services.patroni.is_healthy(host))
-            .count();
+        let patroni = &view.services.patroni;
+        let Some(leader) = patroni.leader_host() else { return false };
+        let streaming = patroni.statuses.keys().filter(|host| patroni.is_healthy(host)).count();
         // In strict synchronous mode, a leader without a standby cannot commit, so steps that write
         // would block.
-        let is_strict =
-            SynchronousSettings::from_view(&view.services.patroni).is_some_and(|settings| settings.is_strict);
-        let may_be_alone = view.services.patroni.members.len() < 2 && !is_strict;
-        view.services.patroni.is_healthy(leader) && (streaming > 1 || may_be_alone)
+        let is_strict = SynchronousSettings::from_view(patroni).is_some_and(|settings| settings.is_strict);
+        let may_be_alone = patroni.members.len() < 2 && !is_strict;
+        patroni.is_healthy(leader) && (streaming > 1 || may_be_alone)
     }
 
     /// Lists the members that are unhealthy or unknown, the number of healthy members, and the
@@ -161,11 +147,9 @@ impl Group for PatroniGroup {
     }
 
     fn newly_unhealthy(&self, before: &View, now: &View) -> Vec<(String, String)> {
-        let hosts = before.services.patroni.statuses.keys();
-        let failed = hosts.filter(|host| {
-            before.services.patroni.is_healthy(host) && !now.services.patroni.is_healthy(host)
-        });
-        failed.map(|host| (host.clone(), before.services.patroni.member_name(host).to_owned())).collect()
+        let (before, now) = (&before.services.patroni, &now.services.patroni);
+        let failed = before.statuses.keys().filter(|host| before.is_healthy(host) && !now.is_healthy(host));
+        failed.map(|host| (host.clone(), before.member_name(host).to_owned())).collect()
     }
 
     /// Sums the WAL replay positions of the members that are not streaming yet.
@@ -178,18 +162,12 @@ impl Group for PatroniGroup {
     /// Refuses while Patroni is paused, and refuses to disrupt the leader if no replica could take
     /// over.
     fn blocks_disruption(&self, host: &str, _member: Option<&str>, view: &View) -> Option<Refusal> {
-        if let Some(refusal) = pause_refusal(&view.services.patroni) {
+        let patroni = &view.services.patroni;
+        if let Some(refusal) = pause_refusal(patroni) {
             return Some(refusal);
         }
-        let leader = view.services.patroni.leader_host();
-        let others = view
-            .services
-            .patroni
-            .statuses
-            .keys()
-            .filter(|other| *other != host && view.services.patroni.is_healthy(other))
-            .count();
-        (leader == Some(host) && view.services.patroni.members.len() > 1 && others == 0).then(|| {
+        let has_replica = patroni.statuses.keys().any(|other| other != host && patroni.is_healthy(other));
+        (patroni.leader_host() == Some(host) && patroni.members.len() > 1 && !has_replica).then(|| {
             Refusal::new(
                 RefusalReason::NoSuccessor,
                 "no replica is streaming, so none can take over from the primary",
@@ -206,13 +184,7 @@ impl Group for PatroniGroup {
         let patroni = &view.services.patroni;
         let Some(leader) = patroni.leader_host().filter(|leader| *leader != host) else { return false };
         let (pending, leader_pending) = (pending_settings(host, patroni), pending_settings(leader, patroni));
-        let depends_on_leader = |change: &PendingSetting| {
-            change.lowers_standby_limit()
-                && leader_pending
-                    .iter()
-                    .any(|other| other.setting == change.setting && other.lowers_standby_limit())
-        };
-        !pending.is_empty() && pending.iter().all(depends_on_leader)
+        !pending.is_empty() && pending.iter().all(|change| change.depends_on_leader(&leader_pending))
     }
 
     /// Plans a switchover to the best standby before the leader is disrupted. The exception is a
@@ -224,17 +196,18 @@ impl Group for PatroniGroup {
         view: &View,
     ) -> Result<Option<Handover>, Refusal> {
         let patroni = &view.services.patroni;
-        let must_restart_in_place =
-            || pending_settings(host, patroni).iter().any(PendingSetting::lowers_standby_limit);
+        let lowers_limit = pending_settings(host, patroni).iter().any(PendingSetting::lowers_standby_limit);
         if patroni.leader().is_none() {
             return Err(Refusal::new(RefusalReason::NoLeader, "Patroni has no leader"));
         }
-        if cannot_receive_lowered_setting(host, view) {
+        // A standby that is not streaming cannot learn that the primary has restarted with a lowered limit
+        // such as `max_connections`.
+        if lowers_limit && !patroni.is_healthy(host) {
             let message =
                 format!("{host} is not streaming yet, so it has not received the primary's settings");
             return Err(Refusal::new(RefusalReason::Behind, message));
         }
-        if patroni.leader_host() != Some(host) || patroni.members.len() < 2 || must_restart_in_place() {
+        if patroni.leader_host() != Some(host) || patroni.members.len() < 2 || lowers_limit {
             return Ok(None);
         }
         if let Some(refusal) = pause_refusal(patroni) {

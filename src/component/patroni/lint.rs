@@ -126,7 +126,7 @@ fn check_timeouts(tree: &Node) -> Option<Finding> {
     };
     let ((line, ttl), (_, wait), (_, retry)) =
         (number("ttl")?, number("loop_wait")?, number("retry_timeout")?);
-    let needed = wait + 2 * retry;
+    let needed = wait.saturating_add(retry.saturating_mul(2));
     (needed > ttl).then(|| {
         let message = format!("ttl is {ttl}, less than loop_wait + 2 x retry_timeout = {needed}");
         Finding::new(

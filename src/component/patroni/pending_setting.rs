@@ -21,6 +21,12 @@ impl PendingSetting {
         let is_lower = || Some(number(&self.to)? < number(&self.from)?);
         standby_limit_default(&self.setting).and_then(|_| is_lower()) == Some(true)
     }
+
+    /// Returns whether the leader must lower this setting first, given the leader's pending settings.
+    pub(crate) fn depends_on_leader(&self, leader_pending: &[Self]) -> bool {
+        let is_lowered = |other: &Self| other.setting == self.setting && other.lowers_standby_limit();
+        self.lowers_standby_limit() && leader_pending.iter().any(is_lowered)
+    }
 }
 
 /// Returns the settings for which the member on `host` has a pending restart. Patroni reports them

@@ -71,16 +71,6 @@ impl PatroniRestart {
              echo; patroni_last_words \"$since\" {ca} {url} {data}; exit 1; fi"
         )
     }
-
-    /// Returns a script that brings the local member back up with the current configuration.
-    pub(crate) fn revive(&self) -> Script {
-        let (ca, url) = (quote(&self.ca), quote(&self.url));
-        let restart = self.restart_command(&json!({ "timeout": START_SECONDS }));
-        Script::new(format!(
-            "{PATRONI_API}\nif patroni_runs {REVIVE_SECONDS} {ca} {url}; then\n\
-             patroni_owes {ca} {url} || exit 0; fi\n{restart}"
-        ))
-    }
 }
 
 /// The name of the field that describes the server's command line.
@@ -221,7 +211,12 @@ impl ResourceKind for PatroniRestart {
     }
 
     fn recovery_script(&self) -> Option<Script> {
-        Some(self.revive())
+        let (ca, url) = (quote(&self.ca), quote(&self.url));
+        let restart = self.restart_command(&json!({ "timeout": START_SECONDS }));
+        Some(Script::new(format!(
+            "{PATRONI_API}\nif patroni_runs {REVIVE_SECONDS} {ca} {url}; then\n\
+             patroni_owes {ca} {url} || exit 0; fi\n{restart}"
+        )))
     }
 }
 

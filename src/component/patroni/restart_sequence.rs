@@ -100,15 +100,9 @@ fn simulate_restart(view: &mut View, host: &str) -> bool {
     let leader = view.services.patroni.leader_host().unwrap_or_default().to_owned();
     let leader_pending: Vec<PendingSetting> =
         if leader == host { Vec::new() } else { pending_settings(&leader, &view.services.patroni) };
-    let depends_on_leader = |pending: &PendingSetting| {
-        pending.lowers_standby_limit()
-            && leader_pending
-                .iter()
-                .any(|other| other.setting == pending.setting && other.lowers_standby_limit())
-    };
     let remaining: serde_json::Map<String, Value> = pending_settings(host, &view.services.patroni)
         .into_iter()
-        .filter(depends_on_leader)
+        .filter(|pending| pending.depends_on_leader(&leader_pending))
         .map(|w| (w.setting, json!({ "old_value": w.from, "new_value": w.to })))
         .collect();
     let is_done = remaining.is_empty();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use crate::base::problem::Problem;
-use crate::component::postgres::checks::objects::{database_names, undeclared_name};
+use crate::component::postgres::checks::objects::KnownNames;
 use crate::component::service_parameters::built_in_table;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresUser};
@@ -37,14 +37,19 @@ fn pooled_users(inventory: &Inventory) -> impl Iterator<Item = &PostgresUser> {
 /// Reports pool settings for a database or user that `PgBouncer` does not serve.
 pub(crate) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
     let cluster = PostgresInstance::Cluster;
-    let users: Vec<String> = pooled_users(inventory).map(|user| user.name.to_string()).collect();
+    let names = pooled_users(inventory).map(|user| user.name.to_string()).collect();
+    let users = KnownNames { inventory, instance: cluster, kind: "user", names };
     let mut problems = Vec::new();
-    for (kind, known) in [("database", database_names(inventory, cluster)), ("user", users)] {
+    for known in [KnownNames::databases(inventory, cluster), users] {
+        let kind = known.kind;
         let table = format!("pgbouncer.{kind}s");
         for (name, _) in built_in_table(inventory, &table).into_iter().flatten() {
             let path = format!("{table}.{name}");
             let is_declared = |user: &PostgresUser| user.instance == cluster && &*user.name == name;
-            if kind == "user" && !known.contains(name) && inventory.postgres.user.iter().any(is_declared) {
+            if kind == "user"
+                && !known.names.contains(name)
+                && inventory.postgres.user.iter().any(is_declared)
+            {
                 let message =
                     format!("the user \"{name}\" has no managed password, which PgBouncer requires");
                 problems.push(inventory.problem("HAC-E078", &path, message).help("remove these settings"));
@@ -54,7 +59,7 @@ pub(crate) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
                 let message = format!("pgbouncer.ini cannot have an entry for the {kind} \"{name}\"");
                 problems.push(inventory.problem("HAC-E078", &path, message).help("remove these settings"));
             } else {
-                problems.extend(undeclared_name(inventory, &path, kind, (cluster, name), &known));
+                problems.extend(known.check(&path, name));
             }
         }
     }

@@ -114,10 +114,6 @@ impl ResourceKind for PostgresDatabase {
         self.name.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).databases.insert(self.name.clone());
     }

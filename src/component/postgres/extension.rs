@@ -29,10 +29,6 @@ impl ResourceKind for PostgresExtension {
         format!("{}/{}", self.database, self.name)
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).extensions.insert(self.key());
     }

@@ -42,16 +42,6 @@ fn sorted_list<'a>(privileges: impl IntoIterator<Item = &'a str>) -> String {
 }
 
 impl PostgresGrant {
-    /// Returns the description of the grant that is used in its resource id.
-    pub(crate) fn label(&self) -> String {
-        let Self { user, database, schema, on, .. } = self;
-        match on.as_str() {
-            "database" => format!("{user} on {database}"),
-            "schema" => format!("{user} on {database}/{schema}"),
-            _ => format!("{user} on {database}/{schema} {on}"),
-        }
-    }
-
     fn key(&self) -> Option<GrantKey> {
         Some(GrantKey {
             user: self.user.clone(),
@@ -153,11 +143,12 @@ impl PostgresGrant {
 
 impl ResourceKind for PostgresGrant {
     fn name(&self) -> String {
-        self.label()
-    }
-
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
+        let Self { user, database, schema, on, .. } = self;
+        match on.as_str() {
+            "database" => format!("{user} on {database}"),
+            "schema" => format!("{user} on {database}/{schema}"),
+            _ => format!("{user} on {database}/{schema} {on}"),
+        }
     }
 
     fn add_needs(&self, needs: &mut Needs) {
@@ -181,7 +172,7 @@ impl ResourceKind for PostgresGrant {
             return ActualState::Unreadable(message);
         };
         match primary_facts(host, &self.server)
-            .and_then(|facts| require_fact(facts.grants.get(&key), &self.label()))
+            .and_then(|facts| require_fact(facts.grants.get(&key), &self.name()))
         {
             Ok(grant) => self.assess(grant),
             Err(have) => have,

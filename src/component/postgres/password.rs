@@ -33,10 +33,6 @@ impl ResourceKind for PostgresPassword {
         self.name.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).roles.insert(self.name.clone());
     }

@@ -111,10 +111,6 @@ impl ResourceKind for PostgresRoleAudit {
         self.name.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn is_always_drift(&self) -> bool {
         true
     }

@@ -36,10 +36,6 @@ impl ResourceKind for PostgresSchema {
         format!("{}/{}", self.database, self.name)
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).schemas.insert(self.key());
     }

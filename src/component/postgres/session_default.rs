@@ -58,10 +58,6 @@ impl ResourceKind for SessionDefault {
         scopes.fold(self.name.clone(), |label, (preposition, name)| format!("{label} {preposition} {name}"))
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).session_defaults.insert(self.key());
     }

@@ -139,10 +139,6 @@ impl ResourceKind for ProxmoxContainer {
         self.id.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.queries.extend([in_probe(LIST_QUERY), in_probe(&self.config_query())]);
     }

@@ -41,7 +41,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         .extend(slow.iter().map(|host| format!("the query of Redis on {host} timed out")));
     match primaries[..] {
         [(primary, standby)] => add_pair(&mut section, primary, standby),
-        [] if !slow.is_empty() => {
+        [] if !slow.is_empty() || (first.1.is_none() && second.1.is_none()) => {
             section.lines.push(("Redis primary", "unknown".to_owned(), LineSeverity::Warning));
         }
         [] => add_missing_primary(&mut section, [first, second]),
@@ -75,10 +75,6 @@ fn add_pair(section: &mut StatusSection, (primary, _): Node<'_>, (standby, state
 
 fn add_missing_primary(section: &mut StatusSection, nodes: [Node<'_>; 2]) {
     let known = nodes.into_iter().filter_map(|(host, state)| Some((host, state?)));
-    if known.clone().count() == 0 {
-        section.lines.push(("Redis primary", "unknown".to_owned(), LineSeverity::Warning));
-        return;
-    }
     let candidates = known.filter(|(_, state)| state.role == RedisRole::ReadOnly && state.generation > 0);
     section.findings.problems.push(match candidates.max_by_key(|(_, state)| state.generation) {
         Some((host, _)) => {

@@ -9,7 +9,7 @@ use super::fake_host;
 use super::test_cluster::TestCluster;
 use crate::exec::event::Outcome;
 use crate::transport::Output;
-use crate::transport::fake::FakeConnection;
+use crate::transport::tests::fake::FakeConnection;
 
 /// A batch cannot start if `/run` is full, for example. Its error output may contain secrets and
 /// must be redacted.

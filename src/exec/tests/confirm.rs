@@ -15,7 +15,7 @@ use crate::facts::View;
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::Kind;
 use crate::transport::Output;
-use crate::transport::fake::FakeConnection;
+use crate::transport::tests::fake::FakeConnection;
 
 const STEPS: &str = r#"
 [[step]]

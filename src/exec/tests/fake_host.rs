@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::transport::Output;
-use crate::transport::fake::FakeConnection;
+use crate::transport::tests::fake::FakeConnection;
 
 /// The path under which test playbooks put a host's files.
 pub(super) const ROOT: &str = "/hac-test-root";

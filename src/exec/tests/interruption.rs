@@ -12,7 +12,7 @@ use super::test_cluster::TestCluster;
 use crate::exec::ApplyError;
 use crate::exec::event::Event;
 use crate::plan::ledger::Ledger;
-use crate::transport::fake::FakeConnection;
+use crate::transport::tests::fake::FakeConnection;
 
 /// The index of the first batch among a run's calls to a host. The calls before it take the lock,
 /// probe the host and record ownership in the ledger.

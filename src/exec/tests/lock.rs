@@ -17,7 +17,7 @@ use super::fake_host;
 use super::test_cluster::TestCluster;
 use crate::exec::lock::{ClusterLock, acquire, describe_holder, lock_script, new_run_id};
 use crate::exec::{Apply, ApplyError};
-use crate::transport::fake::FakeConnection;
+use crate::transport::tests::fake::FakeConnection;
 use crate::transport::{Connection, Output};
 
 /// A process that tries to lock a host.

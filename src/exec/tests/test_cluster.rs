@@ -21,7 +21,7 @@ use crate::exec::run_loop::StopSignals;
 use crate::exec::worker::Worker;
 use crate::exec::{Apply, ApplyError, Parallelism, RunSummary, probe_all};
 use crate::plan::{ObservedState, Plan, Selection};
-use crate::transport::fake::FakeConnection;
+use crate::transport::tests::fake::FakeConnection;
 use crate::transport::{Connection, Prober};
 
 /// An event sink that records all events and can simulate Ctrl-C.

@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::base::shell::quote;
 use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::patroni::{self, PatroniEndpoint, PatroniFact};
+use crate::facts::services::rest::json_responses;
 
 /// The endpoints to probe on one peer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -110,11 +111,8 @@ pub(crate) fn parse_facts<'a>(needs: &PeerNeeds, section: impl Fn(&str) -> Optio
 
 fn parse_lease_ages(body: &str) -> Vec<u64> {
     let number = |json: &Value, key: &str| json.get(key)?.as_str()?.parse::<u64>().ok();
-    let age = |line: &str| {
-        let json: Value = serde_json::from_str(line).ok()?;
-        number(&json, "grantedTTL")?.checked_sub(number(&json, "TTL")?)
-    };
-    let mut ages: Vec<u64> = body.lines().filter_map(age).collect();
+    let age = |json: Value| number(&json, "grantedTTL")?.checked_sub(number(&json, "TTL")?);
+    let mut ages: Vec<u64> = json_responses(body).filter_map(age).collect();
     ages.sort_unstable_by(|one, other| other.cmp(one));
     ages
 }

@@ -177,9 +177,7 @@ impl ServiceFacts {
         }
         self.etcd.extend(newer.etcd);
         self.declared.extend(newer.declared);
-        if newer.patroni.is_some() {
-            self.patroni = newer.patroni;
-        }
+        self.patroni = newer.patroni.or(self.patroni.take());
         self.k3s = newer.k3s.or(self.k3s.take());
         self.kubernetes = newer.kubernetes.or(self.kubernetes.take());
         for (port, newer) in newer.postgres {

@@ -12,16 +12,12 @@ use super::{Alias, Aliases, Scope};
 
 type Names = BTreeMap<String, Spanned<String>>;
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 struct Table {
-    #[serde(default)]
     keys: Names,
-    #[serde(default)]
     values: BTreeMap<String, Names>,
-    #[serde(default)]
     steps: Names,
-    #[serde(default)]
     resources: Names,
 }
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 use serde_json::Value as Json;
 
 use super::{Aliases, Scope};
+use crate::base::span::line_indices;
 
 /// One occurrence of a variable in a template or playbook.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,9 +103,8 @@ fn expressions(text: &str) -> Vec<Range<usize>> {
         let starts = text.match_indices(open).map(|(at, _)| at + open.len());
         spans.extend(starts.filter_map(|start| Some(start..start + text[start..].find(close)?)));
     }
-    let mut end = 0;
-    for line in text.split_inclusive('\n') {
-        end += line.len();
+    for (start, line) in line_indices(text) {
+        let end = start + line.len();
         let Some((key, value)) = line.split_once('=') else { continue };
         if matches!(key.trim(), "when" | "each")
             && let Some(code) = value.trim_start().strip_prefix(['"', '\''])

@@ -65,9 +65,8 @@ pub(crate) struct FreeAddresses<'i> {
 
 impl<'i> FreeAddresses<'i> {
     pub(crate) fn new(inventory: &'i Inventory) -> Self {
-        let vip = &inventory.vip;
         let mut taken: BTreeSet<Ipv4Addr> =
-            [vip.database, vip.ingress, vip.kubernetes, vip.edge].into_iter().flatten().collect();
+            inventory.vip.addresses().into_iter().map(|(_, vip)| vip).collect();
         for lan in inventory.lans() {
             let range = lan.subnet.range();
             let first = Ipv4Addr::from(u32::from(range.first).saturating_add(1));

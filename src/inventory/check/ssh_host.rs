@@ -7,17 +7,14 @@ use crate::inventory::{Host, Inventory};
 
 /// Reports an SSH host that also leads to another node.
 pub(crate) fn ambiguous(inventory: &Inventory) -> Vec<Problem> {
-    let (hosts, vip) = (inventory.hosts(), &inventory.vip);
+    let (hosts, vips) = (inventory.hosts(), inventory.vip.addresses());
     let problem = |host: &Host| {
         let is_same = |other: &&Host| {
             (other.index < host.index || !other.has_own_ssh_host())
                 && (&other.ssh_host, other.ssh_port, &other.ssh_jump)
                     == (&host.ssh_host, host.ssh_port, &host.ssh_jump)
         };
-        let is_vip = host
-            .ssh_host
-            .parse()
-            .is_ok_and(|ip| [vip.database, vip.ingress, vip.kubernetes, vip.edge].contains(&Some(ip)));
+        let is_vip = vips.iter().any(|(_, vip)| host.ssh_host.parse() == Ok(*vip));
         let message = if is_vip {
             format!("{} is a VIP, which moves between nodes", host.ssh_host)
         } else {

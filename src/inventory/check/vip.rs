@@ -8,17 +8,6 @@ use crate::inventory::product::overlay::Overlay;
 
 use super::free::{FreeAddresses, is_subnet_wrong, machines};
 
-fn vips(inventory: &Inventory) -> Vec<(&'static str, Ipv4Addr)> {
-    let vip = &inventory.vip;
-    let vips = [
-        ("vip.database", vip.database),
-        ("vip.ingress", vip.ingress),
-        ("vip.kubernetes", vip.kubernetes),
-        ("vip.edge", vip.edge),
-    ];
-    vips.into_iter().filter_map(|(path, address)| address.map(|address| (path, address))).collect()
-}
-
 pub(crate) fn missing_database_vip(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     // The database VIP is optional with HAProxy, which routes clients to the primary. A cluster that spans
     // sites relies on that, because a VIP cannot move between sites.
@@ -40,7 +29,7 @@ pub(crate) fn missing_database_vip(inventory: &Inventory, free: &FreeAddresses<'
 pub(crate) fn used_by_node(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let machines = machines(inventory);
     let mut problems = Vec::new();
-    for (path, vip) in vips(inventory) {
+    for (path, vip) in inventory.vip.addresses() {
         let Some(machine) = machines.iter().find(|machine| machine.address == vip) else { continue };
         let message = format!("VIP {vip} is already the address of {}", machine.description);
         let problem = inventory.problem("HAC-E021", path, message);
@@ -52,7 +41,7 @@ pub(crate) fn used_by_node(inventory: &Inventory, free: &FreeAddresses<'_>) -> V
 }
 
 pub(crate) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
-    let (vips, mut problems) = (vips(inventory), Vec::new());
+    let (vips, mut problems) = (inventory.vip.addresses(), Vec::new());
     for (index, (path, vip)) in vips.iter().enumerate() {
         let Some((first, _)) = vips[..index].iter().find(|(_, other)| other == vip) else { continue };
         let [one, other] = [first, path].map(|path| path.trim_start_matches("vip."));
@@ -69,7 +58,7 @@ pub(crate) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) ->
     if is_subnet_wrong(inventory) {
         return problems;
     }
-    for (path, vip) in vips(inventory) {
+    for (path, vip) in inventory.vip.addresses() {
         let lan = inventory.lan_meant(vip);
         let subnet = lan.subnet;
         let reason = if !subnet.contains(vip) {
@@ -93,7 +82,7 @@ pub(crate) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) ->
 
 pub(crate) fn in_dhcp_range(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let Some(range) = inventory.network.dhcp_range else { return Vec::new() };
-    let inside = vips(inventory).into_iter().filter(|(_, vip)| range.contains(*vip));
+    let inside = inventory.vip.addresses().into_iter().filter(|(_, vip)| range.contains(*vip));
     let problem = |(path, vip): (&str, Ipv4Addr)| {
         let message = format!("VIP {vip} is in the DHCP range {range}; it may be leased to another machine");
         let problem = inventory.problem("HAC-E025", path, message);

@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use toml::Value;
 
 use crate::base::problem::Problem;
-use crate::base::span::Source;
+use crate::base::span::{Source, line_indices};
 use crate::inventory::alias::{Aliases, Scope};
 
 /// The fingerprints of the built-in files of all releases. Each line has a release, a file's path and its
@@ -90,10 +90,7 @@ fn list_parts<'a>(items: impl Iterator<Item = &'a Item>) -> String {
 
 /// Returns the value and the line of `based_on = "..."`, which a template has inside a comment.
 fn find_marker(text: &str) -> Option<(&str, Range<usize>)> {
-    let mut end = 0;
-    text.split_inclusive('\n').find_map(|line| {
-        let start = end;
-        end += line.len();
+    line_indices(text).find_map(|(start, line)| {
         let rest = line.trim_start().trim_start_matches("{#").trim_start().strip_prefix(MARKER)?;
         let value = rest.trim_start().strip_prefix('=')?.split(['"', '\'']).nth(1)?;
         Some((value, start..start + line.trim_end().len()))

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::base::problem::Problem;
-use crate::base::span::Source;
+use crate::base::span::{Source, line_indices};
 
 use crate::inventory::literal_secrets::redact;
 
@@ -84,19 +84,14 @@ fn detect_utf16(bytes: &[u8]) -> Option<&'static str> {
 
 /// Returns an error if the first significant lines show that the file is JSON, XML, YAML or Markdown.
 pub fn language(source: &Arc<Source>, wanted: ExpectedFile) -> Option<Problem> {
-    let mut at = 0;
-    let mut lines = source.text.split_inclusive('\n').map(|line| {
-        let span = at..at + line.trim_end().len();
-        at += line.len();
-        (span, line.trim_start_matches('\u{feff}').trim())
-    });
-    let is_significant =
-        |(_, line): &(std::ops::Range<usize>, &str)| !line.is_empty() && !line.starts_with('#');
-    let (span, first) = lines.find(is_significant)?;
+    let mut lines = line_indices(&source.text)
+        .map(|(at, line)| (at..at + line.trim_end().len(), line.trim_start_matches('\u{feff}').trim()))
+        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
+    let (span, first) = lines.next()?;
     if is_code_fence(first) {
         return Some(code_fence(source, span));
     }
-    let next = lines.find(is_significant).map_or("", |(_, line)| line);
+    let next = lines.next().map_or("", |(_, line)| line);
     let list = first.starts_with("[{") || (first == "[" && next.starts_with(['{', '"', ']']));
     let found = if first.starts_with('{') || list {
         "JSON"

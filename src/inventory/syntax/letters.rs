@@ -33,12 +33,10 @@ pub(crate) fn plain(c: char) -> Option<char> {
 /// Converts `text` to ASCII by replacing look-alikes and dropping invisible characters. Returns `None` if
 /// another non-ASCII character remains.
 pub(crate) fn to_ascii(text: &str) -> Option<String> {
-    let text: Option<String> = text
-        .chars()
+    text.chars()
         .filter(|c| script(*c) != "invisible")
         .map(|c| if c.is_ascii() { Some(c) } else { plain(c) })
-        .collect();
-    text
+        .collect()
 }
 
 /// Describes a character for an error message: `а (U+0430) is a Cyrillic letter`.

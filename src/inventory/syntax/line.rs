@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use crate::secrets::redact::toml_literal::{unquoted_chars, without_comment};
+
 /// The key and value of a line. A missing part is empty.
 pub(crate) struct Line<'t> {
     pub(crate) key: &'t str,
@@ -23,35 +25,9 @@ impl<'t> Line<'t> {
     }
 }
 
-pub(crate) fn without_comment(text: &str) -> &str {
-    let mut quote = None;
-    for (at, c) in text.char_indices() {
-        match quote {
-            None if c == '#' => return &text[..at],
-            None if c == '"' || c == '\'' => quote = Some(c),
-            Some(open) if c == open => quote = None,
-            _ => {}
-        }
-    }
-    text
-}
-
 /// Returns the characters outside strings and comments, with their offsets.
 pub(crate) fn bare_chars(text: &str) -> impl Iterator<Item = (usize, char)> {
-    let mut quote = None;
-    without_comment(text).char_indices().filter(move |(_, c)| match quote {
-        None if matches!(c, '"' | '\'') => {
-            quote = Some(*c);
-            false
-        }
-        Some(open) => {
-            if *c == open {
-                quote = None;
-            }
-            false
-        }
-        None => true,
-    })
+    unquoted_chars(without_comment(text))
 }
 
 /// Returns true if `text` is a valid TOML key: bare, dotted or quoted.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::base::problem::Problem;
-use crate::base::span::Source;
+use crate::base::span::{Source, line_of};
 
 /// Replaces each bare CR with LF. Returns the new text and the offset of the first replacement, or `None`
 /// if there is nothing to replace.
@@ -29,7 +29,7 @@ pub(crate) fn replace_bare_cr(text: &str) -> Option<(String, usize)> {
 }
 
 pub(crate) fn problem(source: &Arc<Source>, first: usize) -> Problem {
-    let start = source.text[..first].rfind('\n').map_or(0, |at| at + 1);
+    let start = line_of(&source.text, first).start;
     let message = "this line ends with a bare carriage return (CR); TOML requires LF or CRLF";
     Problem::error(source, "HAC-E001", start..first, message)
         .help("save the file with Unix line endings (LF)")

@@ -10,8 +10,9 @@ use crate::base::span::Source;
 use super::encoding::{code_fence, is_code_fence};
 use super::error::ParseError;
 use super::letters::{describe_char, plain, script, to_ascii};
-use super::line::{Line, as_value, bare_chars, is_key, without_comment};
+use super::line::{Line, as_value, bare_chars, is_key};
 use crate::inventory::suggest::nearest;
+use crate::secrets::redact::toml_literal::without_comment;
 
 /// Returns true if `line` is a table header, even if a bracket is missing.
 pub(crate) fn looks_like_header(line: &str) -> bool {

@@ -19,7 +19,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error};
 
 use crate::base::problem::{MAX_PROBLEMS, Problem, Problems};
-use crate::base::span::Source;
+use crate::base::span::{Source, line_indices, line_of};
 
 use line_errors::{explain, looks_like_header};
 use single::lists_as_tables;
@@ -59,8 +59,7 @@ pub(super) fn diagnose(
     lists: &[&'static str],
 ) -> SyntaxReport {
     let mut report = multi_line_errors(source, lists);
-    for (span, message) in sort_by_line(source, errors) {
-        let mut span = span;
+    for (mut span, message) in sort_by_line(source, errors) {
         if message.contains("multi-line") {
             span = opening_quotes(&source.text, span.start);
         }
@@ -70,7 +69,7 @@ pub(super) fn diagnose(
             report.structure = true;
             break;
         }
-        if report.hides(span.start) || report.unreliable.iter().any(|lines| lines.contains(&line.start)) {
+        if report.hides(span.start) || report.hides(line.start) {
             continue;
         }
         let header = looks_like_header(&source.text[line.clone()]);
@@ -133,17 +132,6 @@ fn unreliable_until(text: &str, line_end: usize, bracket: bool, header: bool) ->
     }
 }
 
-/// Returns the span of the line that contains `offset`, including its line feed.
-pub(super) fn line_of(text: &str, offset: usize) -> Range<usize> {
-    let mut offset = offset.min(text.len());
-    while !text.is_char_boundary(offset) {
-        offset -= 1;
-    }
-    let start = text[..offset].rfind('\n').map_or(0, |at| at + 1);
-    let end = text[offset..].find('\n').map_or(text.len(), |at| offset + at + 1);
-    start..end
-}
-
 /// Returns the span of the opening quotes of an unterminated multi-line string.
 fn opening_quotes(text: &str, end: usize) -> Range<usize> {
     let before = text.get(..end).unwrap_or(text);
@@ -152,20 +140,13 @@ fn opening_quotes(text: &str, end: usize) -> Range<usize> {
 }
 
 fn next_header(text: &str, from: usize) -> usize {
-    let mut at = from;
-    for line in text[from..].split_inclusive('\n') {
-        if line.trim_start().starts_with('[') {
-            return at;
-        }
-        at += line.len();
-    }
-    at
+    find_line(text, from, |line| line.trim_start().starts_with('[')).unwrap_or(text.len())
 }
 
 fn report_merge_conflicts(source: &Arc<Source>, report: &mut SyntaxReport) {
     let mut from = 0;
-    while let Some(at) = find_line(&source.text, from, "<<<<<<<") {
-        let end = find_line(&source.text, at, ">>>>>>>")
+    while let Some(at) = find_line(&source.text, from, |line| line.starts_with("<<<<<<<")) {
+        let end = find_line(&source.text, at, |line| line.starts_with(">>>>>>>"))
             .map_or(source.text.len(), |end| line_of(&source.text, end).end);
         let problem =
             Problem::error(source, "HAC-E001", at..at + 7, "an unresolved merge conflict starts here")
@@ -177,15 +158,8 @@ fn report_merge_conflicts(source: &Arc<Source>, report: &mut SyntaxReport) {
     }
 }
 
-fn find_line(text: &str, from: usize, start: &str) -> Option<usize> {
-    let mut at = from;
-    for line in text[from..].split_inclusive('\n') {
-        if line.starts_with(start) {
-            return Some(at);
-        }
-        at += line.len();
-    }
-    None
+fn find_line(text: &str, from: usize, is_match: impl Fn(&str) -> bool) -> Option<usize> {
+    line_indices(&text[from..]).find(|&(_, line)| is_match(line)).map(|(at, _)| from + at)
 }
 
 fn duplicate_error(source: &Arc<Source>, document: &DeTable<'_>, span: Range<usize>) -> Problem {
@@ -220,16 +194,13 @@ fn duplicate_error(source: &Arc<Source>, document: &DeTable<'_>, span: Range<usi
 }
 
 fn find_headers(text: &str, header: &str) -> Vec<Range<usize>> {
-    let mut at = 0;
-    let mut found = Vec::new();
     let name = header.trim_matches(['[', ']']);
-    for line in text.split_inclusive('\n') {
-        if line.trim_start().starts_with('[') && line.trim().trim_matches(['[', ']']) == name {
-            found.push(at..at + line.trim_end().len());
-        }
-        at += line.len();
-    }
-    found
+    line_indices(text)
+        .filter(|(_, line)| {
+            line.trim_start().starts_with('[') && line.trim().trim_matches(['[', ']']) == name
+        })
+        .map(|(at, line)| at..at + line.trim_end().len())
+        .collect()
 }
 
 fn find_key_spans(table: &DeTable<'_>, word: &str, found: &mut Vec<Range<usize>>) {

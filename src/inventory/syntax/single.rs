@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::base::problem::Problem;
-use crate::base::span::Source;
+use crate::base::span::{Source, line_indices};
 
 /// The maximum number of headers that one problem labels.
 const MAX_LABELS: usize = 2;
@@ -12,10 +12,9 @@ const MAX_LABELS: usize = 2;
 /// Returns one problem for each of `lists` that is written with single brackets, together with the spans
 /// of all its headers. Parser errors in those tables are consequences and can be suppressed.
 pub(crate) fn lists_as_tables(source: &Arc<Source>, lists: &[&str]) -> Vec<(Problem, Vec<Range<usize>>)> {
-    let (mut at, mut headers) = (0, Vec::new());
-    for line in source.text.split_inclusive('\n') {
+    let mut headers = Vec::new();
+    for (at, line) in line_indices(&source.text) {
         let span = at..at + line.trim_end().len();
-        at += line.len();
         if line.trim_start().starts_with('[') {
             let header = line.split('#').next().unwrap_or_default().trim();
             let name = header.trim_matches(['[', ']', ' ']);

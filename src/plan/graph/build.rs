@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use petgraph::graph::{DiGraph, NodeIndex};
+use petgraph::graph::NodeIndex;
 
 use super::{Dag, Edge, GraphNode};
 use crate::base::shared::Shared;
@@ -23,6 +23,7 @@ pub(super) fn build_dag(resources: &[Resource], playbooks: &[Playbook]) -> Dag {
     builder.dag
 }
 
+#[derive(Default)]
 pub(super) struct GraphBuilder<'a> {
     pub(super) resources: &'a [Resource],
     playbooks: &'a [Playbook],
@@ -39,22 +40,11 @@ pub(super) struct GraphBuilder<'a> {
 
 impl<'a> GraphBuilder<'a> {
     fn new(resources: &'a [Resource], playbooks: &'a [Playbook]) -> Self {
-        let mut dag = DiGraph::new();
+        let mut dag = Dag::new();
         let nodes = (0..resources.len()).map(|index| dag.add_node(GraphNode::Resource(index))).collect();
-        let (others, edges, needed) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
         let members = resources.iter().filter(|resource| resource.rolling && resource.makes_member());
         let groups = members.filter_map(|resource| resource.group).collect();
-        Self {
-            resources,
-            playbooks,
-            dag,
-            nodes,
-            sync_nodes: others,
-            edges,
-            reasons: BTreeMap::new(),
-            playbook_edges: needed,
-            groups,
-        }
+        Self { resources, playbooks, dag, nodes, groups, ..Self::default() }
     }
 
     /// Returns the desired resources, that is, all but the orphaned ones, with their indices.
@@ -64,12 +54,7 @@ impl<'a> GraphBuilder<'a> {
     }
 
     pub(super) fn get_or_add_node(&mut self, node: GraphNode) -> NodeIndex {
-        if let Some(found) = self.sync_nodes.get(&node) {
-            return *found;
-        }
-        let index = self.dag.add_node(node.clone());
-        self.sync_nodes.insert(node, index);
-        index
+        *self.sync_nodes.entry(node).or_insert_with_key(|node| self.dag.add_node(node.clone()))
     }
 
     pub(super) fn add_edge(&mut self, from: NodeIndex, to: NodeIndex, why: &'static str, is_soft: bool) {
@@ -274,7 +259,7 @@ const NOTIFY: &str = "declared with `notify`";
 fn referenced_steps(step: &Step) -> impl Iterator<Item = (&str, &'static str)> {
     let lists =
         [(&step.needs, NEEDS), (&step.after, AFTER), (&step.after_all, AFTER_ALL), (&step.notify, NOTIFY)];
-    lists.into_iter().flat_map(|(list, why)| list.iter().map(move |(name, _)| (name.as_str(), why)))
+    lists.into_iter().flat_map(|(list, why)| list.iter().map(move |name| (name.get_ref().as_str(), why)))
 }
 
 /// Returns whether two resources of one playbook have the same hosts and the same item. A run-once

@@ -49,6 +49,12 @@ pub enum GraphNode {
     RemovalBarrier(ArcStr, u8),
 }
 
+impl GraphNode {
+    fn resource_index(&self) -> Option<usize> {
+        if let Self::Resource(index) = self { Some(*index) } else { None }
+    }
+}
+
 /// A dependency between two graph nodes, with its reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Edge {
@@ -80,31 +86,19 @@ impl Graph {
 
     /// Returns the indices of the resources in the graph.
     pub fn resources(&self) -> impl Iterator<Item = usize> {
-        self.dag
-            .node_weights()
-            .filter_map(|node| if let GraphNode::Resource(index) = node { Some(*index) } else { None })
+        self.dag.node_weights().filter_map(GraphNode::resource_index)
     }
 
     /// Returns the groups' health gates that need not be checked because none of their members change and
     /// no change depends on them.
     pub fn idle_gates(&self, changes: impl Fn(usize) -> bool) -> BTreeSet<NodeIndex> {
-        let changes =
-            |node: NodeIndex| matches!(self.dag[node], GraphNode::Resource(index) if changes(index));
+        let changes = |node: NodeIndex| self.dag[node].resource_index().is_some_and(&changes);
         let is_idle = |gate: &NodeIndex| {
-            let mut after = Dfs::new(&self.dag, *gate);
-            while let Some(node) = after.next(&self.dag) {
-                if changes(node) {
-                    return false;
-                }
-            }
-            !self.predecessors(*gate).any(|(member, _)| changes(member))
+            let members = self.predecessors(*gate).map(|(member, _)| member);
+            !Dfs::new(&self.dag, *gate).iter(&self.dag).chain(members).any(changes)
         };
-        self.order
-            .iter()
-            .copied()
-            .filter(|node| matches!(self.dag[*node], GraphNode::Gate(_)))
-            .filter(is_idle)
-            .collect()
+        let gates = self.order.iter().copied().filter(|node| matches!(self.dag[*node], GraphNode::Gate(_)));
+        gates.filter(is_idle).collect()
     }
 
     /// Returns the index `resource` and the indices of all resources that depend on it, directly or
@@ -112,9 +106,7 @@ impl Graph {
     pub fn descendants(&self, resource: usize) -> impl Iterator<Item = usize> {
         let start = self.dag.node_indices().find(|node| self.dag[*node] == GraphNode::Resource(resource));
         let reached = start.into_iter().flat_map(|start| Dfs::new(&self.dag, start).iter(&self.dag));
-        reached.filter_map(
-            |node| if let GraphNode::Resource(index) = self.dag[node] { Some(index) } else { None },
-        )
+        reached.filter_map(|node| self.dag[node].resource_index())
     }
 
     pub fn predecessors(&self, node: NodeIndex) -> impl Iterator<Item = (NodeIndex, Edge)> {
@@ -133,9 +125,7 @@ impl Graph {
     pub fn dependency_subgraph(&self, is_selected: impl Fn(usize) -> bool) -> Self {
         let mut kept = BTreeSet::new();
         for node in self.order.iter().rev() {
-            if kept.contains(node)
-                || matches!(self.dag[*node], GraphNode::Resource(index) if is_selected(index))
-            {
+            if kept.contains(node) || self.dag[*node].resource_index().is_some_and(&is_selected) {
                 kept.insert(*node);
                 kept.extend(self.predecessors(*node).map(|(from, _)| from));
             }
@@ -163,12 +153,8 @@ impl Graph {
 /// of them.
 fn cycle_error(dag: &Dag, resources: &[Resource]) -> Problem {
     let cycle_nodes = tarjan_scc(dag).into_iter().find(|scc| scc.len() > 1).unwrap_or_default();
-    let steps: Vec<&Resource> = cycle_nodes
-        .iter()
-        .filter_map(|node| {
-            if let GraphNode::Resource(index) = &dag[*node] { Some(&resources[*index]) } else { None }
-        })
-        .collect();
+    let indices = cycle_nodes.iter().filter_map(|node| dag[*node].resource_index());
+    let steps: Vec<&Resource> = indices.map(|index| &resources[index]).collect();
     let names = steps.iter().map(|r| format!("{} ({})", r.id, r.step)).collect::<Vec<_>>().join(" <- ");
     let Some(first) = steps.first() else {
         return Problem::error(

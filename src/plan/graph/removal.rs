@@ -43,21 +43,16 @@ impl<'a> GraphBuilder<'a> {
             all_orphans.into_iter().partition(|(_, r, _)| r.once.is_some());
         self.add_shared_removal_edges(&shared);
         self.add_start_barriers();
-        let early: Vec<bool> = host_orphans
-            .iter()
-            .map(|(_, resource, kind)| self.is_early_removal(&host_orphans, resource, kind))
-            .collect();
-        for ((index, resource, kind), early) in host_orphans.iter().zip(&early) {
-            let node = self.nodes[*index];
-            if *early {
-                self.add_early_removal_edges(node, resource);
+        let mut late_orphans = Vec::new();
+        for &(index, resource, kind) in &host_orphans {
+            if self.is_early_removal(&host_orphans, resource, kind) {
+                self.add_early_removal_edges(self.nodes[index], resource);
             } else {
-                self.add_rank_edges(node, resource, removal_rank(kind));
+                self.add_rank_edges(self.nodes[index], resource, removal_rank(kind));
+                late_orphans.push((index, resource, kind));
             }
         }
         self.add_reversed_edges(&host_orphans);
-        let mut late = early.iter().map(|early| !early);
-        let late_orphans: Vec<_> = host_orphans.into_iter().filter(|_| late.next() == Some(true)).collect();
         self.add_services_first_edges(&late_orphans);
     }
 
@@ -85,9 +80,8 @@ impl<'a> GraphBuilder<'a> {
     /// Makes each host's removals depend on its desired resources. If a step fails, the old resource that the
     /// step may have been meant to replace is then kept.
     fn add_start_barriers(&mut self) {
-        let desired: Vec<(usize, String)> =
-            self.desired_resources().filter_map(|(index, r)| Some((index, r.host()?.to_owned()))).collect();
-        for (index, host) in desired {
+        for (index, resource) in self.desired_resources() {
+            let Some(host) = resource.host() else { continue };
             let begin = self.get_or_add_node(GraphNode::RemovalBarrier(host.into(), BEGIN));
             self.add_edge(self.nodes[index], begin, "declared resources are applied before removals", false);
         }
@@ -105,19 +99,13 @@ impl<'a> GraphBuilder<'a> {
                 self.add_edge(node, passed, "resources are removed in reverse order of creation", true);
             }
         }
-        let votes: Vec<usize> = self
-            .desired_resources()
-            .filter(|(_, other)| other.kind.manage().evicts_members() && other.group == resource.group)
-            .map(|(index, _)| index)
-            .collect();
-        for index in votes {
+        let evicts = |other: &Resource| other.kind.manage().evicts_members() && other.group == resource.group;
+        for (index, _) in self.desired_resources().filter(|(_, other)| evicts(other)) {
             self.add_edge(self.nodes[index], node, "member leaves the quorum first", false);
         }
         if resource.rolling {
             // Before a member is removed, the other hosts must be reconfigured to stop contacting it.
-            let hosts: Vec<String> =
-                self.desired_resources().filter_map(|(_, other)| other.host().map(str::to_owned)).collect();
-            for other in hosts {
+            for other in self.desired_resources().filter_map(|(_, other)| other.host()) {
                 let begin = self.get_or_add_node(GraphNode::RemovalBarrier(other.into(), BEGIN));
                 self.add_edge(begin, node, "declared resources are applied before removals", true);
             }

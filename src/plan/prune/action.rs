@@ -107,11 +107,10 @@ fn orphan_action(
     if owned.before {
         return OrphanAction::Forget("the resource existed before hacluster managed it".to_owned());
     }
-    match entry.kind.manage().removal_policy() {
-        RemovalPolicy::WithData { why, .. } if kept.keeps_data => {
-            return OrphanAction::Keep(format!("{why}; {}", destroy_hint(desired)));
-        }
-        _ => {}
+    if kept.keeps_data
+        && let RemovalPolicy::WithData { why, .. } = entry.kind.manage().removal_policy()
+    {
+        return OrphanAction::Keep(format!("{why}; {}", destroy_hint(desired)));
     }
     match &entry.kind {
         Kind::Directory(d) if desired.resources_on(host).any(|r| is_under_directory(&r.kind, &d.path)) => {

@@ -22,7 +22,7 @@ pub(super) fn orphan_reason(
     if desired.resources_on(host).any(|resource| resource.playbook == playbook) {
         return format!("playbook {playbook} no longer declares it");
     }
-    let when = found.when.as_ref().map_or("", |(text, _)| text);
+    let when = found.when.as_ref().map_or("", |when| when.get_ref().as_str());
     let has_changed = |key: &&String| {
         dotted_names(when).any(|name| name == *key)
             && ledger.inventory.get(*key) != desired.inventory.get(*key)

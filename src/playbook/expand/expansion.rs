@@ -7,6 +7,7 @@ use arcstr::ArcStr;
 use minijinja::context;
 use minijinja::value::{Serde, Value, ValueKind};
 use serde_json::Value as Json;
+use toml::Spanned;
 
 use super::Resource;
 use crate::base::problem::{Problem, Problems};
@@ -113,41 +114,46 @@ impl<'a> Expansion<'a> {
 
     pub(super) fn is_enabled(
         &self,
-        when: Option<&(String, std::ops::Range<usize>)>,
+        when: Option<&Spanned<String>>,
         source: &Arc<Source>,
         context: &Value,
     ) -> Result<bool, Problems> {
-        let Some((text, span)) = when else { return Ok(true) };
-        let value = self.renderer.expression(text, &location(source, span), context)?;
+        let Some(when) = when else { return Ok(true) };
+        let value = self.renderer.expression(when.get_ref(), &location(source, when), context)?;
         Ok(value.is_true())
     }
 
-    pub(super) fn each_items(
+    /// Returns the template variables for each item of `each`, or only `context` if there is no `each`.
+    pub(super) fn item_contexts(
         &self,
-        each: Option<&(String, std::ops::Range<usize>)>,
+        each: Option<&Spanned<String>>,
         source: &Arc<Source>,
         context: &Value,
     ) -> Result<Vec<Value>, Problems> {
-        each.map_or(Ok(Vec::new()), |(text, span)| self.evaluate_list(text, &location(source, span), context))
+        if each.is_none() {
+            return Ok(vec![context.clone()]);
+        }
+        Ok(self.each_items(each, source, context)?.iter().map(|item| with_item(item, context)).collect())
     }
 
-    fn evaluate_list(
+    fn each_items(
         &self,
-        text: &str,
-        at: &SourceLocation,
+        each: Option<&Spanned<String>>,
+        source: &Arc<Source>,
         context: &Value,
     ) -> Result<Vec<Value>, Problems> {
-        let value = self.renderer.expression(text, at, context)?;
+        let Some(each) = each else { return Ok(Vec::new()) };
+        let value = self.renderer.expression(each.get_ref(), &location(source, each), context)?;
         if let Some(count) = value.len().filter(|count| *count > MAX_ITEMS) {
             let message = format!("the list has {count} items, but the limit is {MAX_ITEMS}");
-            return Err(Problem::error(&at.source, "HAC-E081", at.span.clone(), message).into());
+            return Err(Problem::error(source, "HAC-E081", each.span(), message).into());
         }
         let is_list = matches!(value.kind(), ValueKind::Seq | ValueKind::Iterable);
         let items = value.try_iter().into_iter().filter(|_| is_list).flatten();
         // An item is plain JSON data, with sorted string keys and `none` for undefined values. The tables in
         // built-in lists already are, and stay shared between the nodes.
         let as_data = |item: Value| match item.kind() {
-            ValueKind::Map if at.source.is_built_in => item,
+            ValueKind::Map if source.is_built_in => item,
             _ => Value::from(Serde(serde_json::to_value(&item).unwrap_or_default())),
         };
         Ok(items.map(as_data).collect())
@@ -243,23 +249,18 @@ impl<'a> Expansion<'a> {
         if share_directory(first, instance, kind, &self.dependents) {
             return Ok(());
         }
-        let location = &instance.step.location;
-        Err(Problem::error(
-            &location.source,
-            "HAC-E087",
-            location.span.clone(),
-            format!("{} is already managed by another step", first.id),
-        )
-        .help(format!(
+        let problem =
+            instance.step.problem("HAC-E087", format!("{} is already managed by another step", first.id));
+        let help = format!(
             "step {:?} of playbook {} also manages it; remove one of the steps",
             first.step, first.playbook
-        ))
-        .into())
+        );
+        Err(problem.help(help).into())
     }
 
     fn notified_units(&self, instance: &StepInstance<'_>) -> Result<Vec<Unit>, Problems> {
         let mut found = Vec::new();
-        for (name, _) in &instance.step.notify {
+        for name in instance.step.notify.iter().map(Spanned::get_ref) {
             let Some(target) = instance.playbook.steps().iter().find(|s| &s.name == name) else { continue };
             let StepKind::One(Kind::Unit(unit)) = &target.kind else { continue };
             let contexts = if target.uses_item && instance.item.is_none() {
@@ -324,10 +325,10 @@ fn item_name(item: &Value) -> String {
     name.as_str().map_or_else(|| serde_json::to_value(item).unwrap_or_default().to_string(), str::to_owned)
 }
 
-pub(super) fn with_item(item: &Value, context: &Value) -> Value {
+fn with_item(item: &Value, context: &Value) -> Value {
     context! { it => item.clone(), ..context.clone() }
 }
 
-pub(super) fn location(source: &Arc<Source>, span: &std::ops::Range<usize>) -> SourceLocation {
-    SourceLocation { source: Arc::clone(source), span: span.clone() }
+pub(super) fn location<T>(source: &Arc<Source>, value: &Spanned<T>) -> SourceLocation {
+    SourceLocation { source: Arc::clone(source), span: value.span() }
 }

@@ -26,7 +26,7 @@ pub(super) fn assign_declared_groups(
         let Some(group) = resource.group.filter(|group| !group.is_built_in()) else { continue };
         let Some(owner) = playbooks.iter().find(|playbook| playbook.name == group.name()) else { continue };
         let Some(table) = owner.group_commands() else { continue };
-        let at = location(&owner.source, &table.span());
+        let at = location(&owner.source, table);
         let partition = work.fill(&table.get_ref().partition, &at, &resource.context)?;
         let group = partition.map_or(group, |label| group.partition(&label));
         (resource.group, resource.guest) = (Some(group), resource.playbook != owner.name);

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 use toml::Spanned;
 
-use super::expansion::{Expansion, location, with_item};
+use super::expansion::{Expansion, location};
 use crate::base::problem::{Problem, Problems};
 use crate::playbook::{Alert, DASHBOARD_CODE, Dashboard, MONITORING_CODE, Playbook, Target};
 
@@ -118,14 +118,8 @@ struct Scope<'a> {
 
 impl Scope<'_> {
     fn expand_target(&self, target: &Target, schemes: &[&str]) -> Result<Vec<Json>, Problems> {
-        let contexts = match &target.each {
-            None => vec![self.context.clone()],
-            Some(each) => {
-                let each = (each.get_ref().clone(), each.span());
-                let items = self.expansion.each_items(Some(&each), &self.playbook.source, &self.context)?;
-                items.iter().map(|item| with_item(item, &self.context)).collect()
-            }
-        };
+        let contexts =
+            self.expansion.item_contexts(target.each.as_ref(), &self.playbook.source, &self.context)?;
         let mut endpoints = Vec::new();
         for context in contexts {
             if !self.is_enabled(target.when.as_ref(), &context)? {
@@ -145,12 +139,11 @@ impl Scope<'_> {
     }
 
     fn is_enabled(&self, when: Option<&Spanned<String>>, context: &Value) -> Result<bool, Problems> {
-        let when = when.map(|when| (when.get_ref().clone(), when.span()));
-        self.expansion.is_enabled(when.as_ref(), &self.playbook.source, context)
+        self.expansion.is_enabled(when, &self.playbook.source, context)
     }
 
     fn render(&self, text: &Spanned<String>, context: &Value) -> Result<String, Problems> {
-        self.expansion.renderer.line(text.get_ref(), &location(&self.playbook.source, &text.span()), context)
+        self.expansion.renderer.line(text.get_ref(), &location(&self.playbook.source, text), context)
     }
 
     fn problem(&self, text: &Spanned<String>, message: String) -> Problem {

@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 use toml::Spanned;
 
-use super::expansion::{Expansion, location, with_item};
+use super::expansion::{Expansion, location};
 use crate::base::problem::{Problem, Problems};
 use crate::base::shared::Shared;
 use crate::base::span::SourceLocation;
@@ -129,16 +129,11 @@ struct Scope<'a> {
 impl Scope<'_> {
     fn expand(&self, table: &Spanned<DataDeclaration>, context: &Value) -> Result<Vec<Store>, Problems> {
         let (declaration, source) = (table.get_ref(), &self.playbook.source);
-        let expression = |text: &Option<String>| text.clone().map(|text| (text, table.span()));
-        let contexts = match expression(&declaration.each) {
-            None => vec![context.clone()],
-            each => {
-                let items = self.expansion.each_items(each.as_ref(), source, context)?;
-                items.iter().map(|item| with_item(item, context)).collect()
-            }
-        };
+        let expression = |text: &Option<String>| text.clone().map(|text| Spanned::new(table.span(), text));
         let mut stores = Vec::new();
-        for context in contexts {
+        for context in
+            self.expansion.item_contexts(expression(&declaration.each).as_ref(), source, context)?
+        {
             let holds = |text: &Option<String>| match expression(text) {
                 None => Ok(None),
                 some => self.expansion.is_enabled(some.as_ref(), source, &context).map(Some),
@@ -146,7 +141,7 @@ impl Scope<'_> {
             if holds(&declaration.when)? == Some(false) {
                 continue;
             }
-            let at = location(source, &table.span());
+            let at = location(source, table);
             let mut store = self.store(self.expansion.fill(declaration, &at, &context)?, at)?;
             store.is_replicated = holds(&declaration.replicated)?.unwrap_or_default();
             store.is_standby = holds(&declaration.standby)?.unwrap_or_default();

@@ -1,7 +1,5 @@
 //! The reasons why a group does not allow a member to be disrupted.
 
-use std::fmt;
-
 use serde::Serialize;
 
 /// The machine-readable category of a refusal. All groups use the same categories.
@@ -27,7 +25,8 @@ pub enum RefusalReason {
 }
 
 /// A refusal to disrupt a member, with a category for programs and a message for the user.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub struct Refusal {
     pub reason: RefusalReason,
     pub message: String,
@@ -36,11 +35,5 @@ pub struct Refusal {
 impl Refusal {
     pub fn new(reason: RefusalReason, message: impl Into<String>) -> Self {
         Self { reason, message: message.into() }
-    }
-}
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
     }
 }

@@ -74,14 +74,8 @@ fn check_key(setting: &Setting) -> Option<Finding> {
 
 fn check_value(setting: &Setting) -> Option<Finding> {
     let Setting { line, key, value, .. } = setting;
-    if let Some((_, choices)) =
-        CHOICES.iter().find(|(name, _)| name == key).filter(|(_, all)| !all.contains(&value.as_str()))
-    {
-        return Some(Finding::new(
-            *line,
-            format!("{key} is {value:?}"),
-            format!("use one of {}", choices.join(", ")),
-        ));
-    }
-    None
+    let (_, choices) = CHOICES.iter().find(|(name, _)| name == key)?;
+    (!choices.contains(&value.as_str())).then(|| {
+        Finding::new(*line, format!("{key} is {value:?}"), format!("use one of {}", choices.join(", ")))
+    })
 }

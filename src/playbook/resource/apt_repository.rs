@@ -147,10 +147,6 @@ impl ResourceKind for AptRepository {
         self.name.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         for (_, path, _) in self.apt_files() {
             needs.add_file(&path);

@@ -37,10 +37,6 @@ impl ResourceKind for Assert {
         }
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.checks.insert(self.check.clone());
     }

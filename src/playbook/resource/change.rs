@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::Fact;
+
 /// Field values, sorted by name. Secret content appears only as a hash.
 pub type Fields = BTreeMap<String, String>;
 
@@ -42,6 +44,22 @@ pub enum ActualState {
     Unreadable(String),
     /// The state cannot be known until another step has run.
     Deferred(String),
+}
+
+impl ActualState {
+    /// Returns the state of the object `name` among the probed `facts`. `read` describes an object that exists.
+    pub(super) fn of<T>(
+        facts: &BTreeMap<String, Fact<T>>,
+        name: &str,
+        read: impl FnOnce(&T) -> Self,
+    ) -> Self {
+        match facts.get(name) {
+            None => Self::Unreadable(format!("{name} was not probed")),
+            Some(Fact::Unreadable(why)) => Self::Unreadable(why.clone()),
+            Some(Fact::Absent) => Self::Absent,
+            Some(Fact::Present(found)) => read(found),
+        }
+    }
 }
 
 /// A field whose value changes.

@@ -72,20 +72,15 @@ impl ResourceKind for Directory {
     }
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
-        match host.paths.get(&self.path) {
-            None => ActualState::Unreadable(format!("{} was not probed", self.path)),
-            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
-            Some(Fact::Absent) => ActualState::Absent,
-            Some(Fact::Present(path)) => {
-                let kind = if path.kind == PathType::Directory { "directory" } else { "something else" };
-                ActualState::Fields(fields([
-                    ("group", &path.group),
-                    ("mode", &path.mode),
-                    ("owner", &path.owner),
-                    ("type", kind),
-                ]))
-            }
-        }
+        ActualState::of(&host.paths, &self.path, |path| {
+            let kind = if path.kind == PathType::Directory { "directory" } else { "something else" };
+            ActualState::Fields(fields([
+                ("group", &path.group),
+                ("mode", &path.mode),
+                ("owner", &path.owner),
+                ("type", kind),
+            ]))
+        })
     }
 
     fn apply_script(&self, change: &Change) -> Script {

@@ -130,26 +130,21 @@ pub(crate) fn sha256(text: &str) -> String {
 
 /// Returns the actual state of `path`, with the fields of a file.
 pub(super) fn actual_file_state(path: &str, host: &Facts) -> ActualState {
-    match host.paths.get(path) {
-        None => ActualState::Unreadable(format!("{path} was not probed")),
-        Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
-        Some(Fact::Absent) => ActualState::Absent,
-        Some(Fact::Present(metadata)) => {
-            let kind = if metadata.kind == PathType::File { "file" } else { "something else" };
-            let mut have = fields([
-                ("group", &metadata.group),
-                ("mode", &metadata.mode),
-                ("owner", &metadata.owner),
-                ("type", kind),
-            ]);
-            match host.hashes.get(path) {
-                Some(Fact::Present(hash)) => have.insert("content".to_owned(), hash.clone()),
-                Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
-                _ => None,
-            };
-            ActualState::Fields(have)
-        }
-    }
+    ActualState::of(&host.paths, path, |metadata| {
+        let kind = if metadata.kind == PathType::File { "file" } else { "something else" };
+        let mut have = fields([
+            ("group", &metadata.group),
+            ("mode", &metadata.mode),
+            ("owner", &metadata.owner),
+            ("type", kind),
+        ]);
+        match host.hashes.get(path) {
+            Some(Fact::Present(hash)) => have.insert("content".to_owned(), hash.clone()),
+            Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
+            _ => None,
+        };
+        ActualState::Fields(have)
+    })
 }
 
 /// Returns the desired fields of a file, except for its content.

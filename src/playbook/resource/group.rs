@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::change::{ActualState, Change, Fields, fields};
 use super::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::base::shell::quote;
-use crate::facts::{Fact, Facts, Needs, View};
+use crate::facts::{Facts, Needs, View};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -18,10 +18,6 @@ impl ResourceKind for Group {
         self.name.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.groups.insert(self.name.clone());
     }
@@ -31,12 +27,7 @@ impl ResourceKind for Group {
     }
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
-        match host.groups.get(&self.name) {
-            None => ActualState::Unreadable(format!("{} was not probed", self.name)),
-            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
-            Some(Fact::Absent) => ActualState::Absent,
-            Some(Fact::Present(_)) => ActualState::Fields(fields([("exists", "yes")])),
-        }
+        ActualState::of(&host.groups, &self.name, |_| ActualState::Fields(fields([("exists", "yes")])))
     }
 
     fn apply_script(&self, change: &Change) -> Script {

@@ -7,7 +7,7 @@ use super::paths::parent_prerequisites;
 use super::removable::absent_if_other_type;
 use super::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::base::shell::quote;
-use crate::facts::{Fact, Facts, Needs, PathType, View};
+use crate::facts::{Facts, Needs, PathType, View};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -37,14 +37,9 @@ impl ResourceKind for Link {
     }
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
-        match host.paths.get(&self.path) {
-            None => ActualState::Unreadable(format!("{} was not probed", self.path)),
-            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
-            Some(Fact::Absent) => ActualState::Absent,
-            Some(Fact::Present(path)) => {
-                ActualState::Fields(fields([("target", path.target.as_deref().unwrap_or("no link"))]))
-            }
-        }
+        ActualState::of(&host.paths, &self.path, |path| {
+            ActualState::Fields(fields([("target", path.target.as_deref().unwrap_or("no link"))]))
+        })
     }
 
     fn apply_script(&self, change: &Change) -> Script {

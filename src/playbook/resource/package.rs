@@ -63,10 +63,6 @@ impl ResourceKind for Package {
         self.name.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.packages.insert(self.name.clone());
     }

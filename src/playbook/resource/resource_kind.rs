@@ -34,7 +34,9 @@ pub trait ResourceKind: Removable {
     fn set_step_name(&mut self, _step: &str) {}
 
     /// Returns every path that the resource creates, reads or removes.
-    fn paths(&self) -> Vec<&str>;
+    fn paths(&self) -> Vec<&str> {
+        Vec::new()
+    }
 
     /// Adds the facts that determine whether the resource is converged.
     fn add_needs(&self, needs: &mut Needs);

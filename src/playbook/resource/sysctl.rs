@@ -28,10 +28,6 @@ impl ResourceKind for Sysctl {
         self.key.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.sysctls.insert(self.key.clone());
     }

@@ -164,10 +164,6 @@ impl ResourceKind for Unit {
         self.name.clone()
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.units.insert(self.full_name());
         needs.packages.extend(self.packages.iter().cloned());

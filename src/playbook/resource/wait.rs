@@ -58,10 +58,6 @@ impl ResourceKind for Wait {
         }
     }
 
-    fn paths(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
     fn add_needs(&self, needs: &mut Needs) {
         needs.checks.insert(self.run.clone());
     }

@@ -2,11 +2,11 @@
 //! writes.
 
 use minijinja::Error;
-use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::DrillReport;
 use super::timeline::{DrillState, StateInterval};
-use crate::report::markup::{csp_hash, render_markup};
+use crate::report::markup::{render_markup, render_page};
 
 const TEMPLATE: &str = include_str!("../markup/drill.html");
 const STYLE: &str = concat!(include_str!("../markup/page.css"), include_str!("../markup/drill.css"));
@@ -17,42 +17,6 @@ const LABEL_WIDTH: f64 = 110.0;
 const ROW_HEIGHT: usize = 34;
 /// The number of seconds before the fault that the chart shows.
 const SECONDS_BEFORE_FAULT: f64 = 3.0;
-
-#[derive(Serialize)]
-struct DrillPage<'a> {
-    cluster: &'a str,
-    made: &'a str,
-    drills: Vec<Chart<'a>>,
-    style: &'static str,
-    style_hash: String,
-}
-
-#[derive(Serialize)]
-struct Chart<'a> {
-    fault: &'a str,
-    hit: String,
-    passed: bool,
-    findings: Vec<String>,
-    changes: Vec<(String, &'a str, &'static str)>,
-    bars: Vec<ChartRow>,
-    ticks: Vec<(f64, u32)>,
-    height: usize,
-}
-
-#[derive(Serialize)]
-struct ChartRow {
-    name: String,
-    top: usize,
-    parts: Vec<Bar>,
-}
-
-#[derive(Serialize)]
-struct Bar {
-    left: f64,
-    width: f64,
-    look: DrillState,
-    hint: String,
-}
 
 /// The mapping from timeline seconds to horizontal positions in the chart.
 struct TimeScale {
@@ -66,55 +30,51 @@ impl TimeScale {
         (LABEL_WIDTH + fraction * (CHART_WIDTH - LABEL_WIDTH)).round()
     }
 
-    fn bar(&self, span: StateInterval, fault: f64) -> Option<Bar> {
+    fn bar(&self, span: StateInterval, fault: f64) -> Option<Value> {
         let (left, right) = (self.position(span.from), self.position(span.to));
         let hint = format!("{}, {:.1} to {:.1} s", span.state.phrase(), span.from - fault, span.to - fault);
-        (right > left).then_some(Bar { left, width: right - left, look: span.state, hint })
+        (right > left)
+            .then(|| json!({ "left": left, "width": right - left, "look": span.state, "hint": hint }))
     }
 }
 
 /// Renders the drills of one cluster in the given order. `created_at` is the timestamp shown on the
 /// page.
 pub fn render_drill_page(drills: &[DrillReport], created_at: &str) -> Result<String, Error> {
-    let page = DrillPage {
-        cluster: drills.first().map_or("", |drill| &drill.cluster),
-        made: created_at,
-        drills: drills.iter().map(DrillReport::chart).collect(),
-        style: STYLE,
-        style_hash: csp_hash(STYLE),
-    };
-    render_markup(TEMPLATE, &page)
+    let cluster = drills.first().map_or("", |drill| drill.cluster.as_str());
+    let charts: Vec<Value> = drills.iter().map(DrillReport::chart).collect();
+    let body = render_markup(TEMPLATE, &json!({ "cluster": cluster, "made": created_at, "drills": charts }))?;
+    render_page(&format!("Drill results for {cluster}"), STYLE, None, &body)
 }
 
 impl DrillReport {
-    fn chart(&self) -> Chart<'_> {
+    fn chart(&self) -> Value {
         let members = &self.timeline.members;
         let end = members.values().flatten().map(|span| span.to).fold(self.fault_time + 1.0, f64::max);
         let scale = TimeScale { from: self.fault_time - SECONDS_BEFORE_FAULT, to: end };
-        let row = |(index, (name, spans)): (usize, (&str, &[StateInterval]))| ChartRow {
-            name: name.to_owned(),
-            top: ROW_HEIGHT * index,
-            parts: spans.iter().filter_map(|span| scale.bar(*span, self.fault_time)).collect(),
+        let row = |(index, (name, spans)): (usize, (&str, &[StateInterval]))| {
+            let parts: Vec<Value> =
+                spans.iter().filter_map(|span| scale.bar(*span, self.fault_time)).collect();
+            json!({ "name": name, "top": ROW_HEIGHT * index, "parts": parts })
         };
         let written = self.timeline.write_intervals();
         let members = members.iter().map(|(name, spans)| (name.as_str(), spans.as_slice()));
-        let bars: Vec<ChartRow> =
+        let bars: Vec<Value> =
             [("rows written", written.as_slice())].into_iter().chain(members).enumerate().map(row).collect();
-        let changes = self.timeline.changes(self.fault_time).into_iter();
-        Chart {
-            fault: &self.fault,
-            hit: self.affected_hosts.join(", "),
-            passed: self.has_passed(),
-            findings: self.findings(),
-            changes: changes
-                .map(|(at, host, state)| (format!("{:.1}", at - self.fault_time), host, state.phrase()))
-                .collect(),
-            ticks: ticks(end - self.fault_time)
-                .map(|tick| (scale.position(self.fault_time + f64::from(tick)), tick))
-                .collect(),
-            height: ROW_HEIGHT * bars.len(),
-            bars,
-        }
+        let change = |(at, host, state): (f64, &str, DrillState)| {
+            json!([format!("{:.1}", at - self.fault_time), host, state.phrase()])
+        };
+        let tick = |seconds: u32| (scale.position(self.fault_time + f64::from(seconds)), seconds);
+        json!({
+            "fault": self.fault,
+            "hit": self.affected_hosts.join(", "),
+            "passed": self.has_passed(),
+            "findings": self.findings(),
+            "changes": self.timeline.changes(self.fault_time).into_iter().map(change).collect::<Value>(),
+            "ticks": ticks(end - self.fault_time).map(tick).collect::<Vec<_>>(),
+            "height": ROW_HEIGHT * bars.len(),
+            "bars": bars,
+        })
     }
 }
 

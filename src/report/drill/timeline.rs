@@ -142,7 +142,8 @@ impl DrillTimeline {
         let pairs = all.iter().enumerate().flat_map(|(index, one)| {
             all[index + 1..].iter().flatten().flat_map(|other| one.iter().map(|own| overlap(own, other)))
         });
-        pairs.sum()
+        // An empty `sum` would be -0.0.
+        pairs.fold(0.0, |total, seconds| total + seconds)
     }
 
     /// Returns whether writes are being acknowledged and, for at least `seconds`, one member has

@@ -2,7 +2,7 @@
 
 use data_encoding::{BASE64, BASE64URL, HEXLOWER, HEXUPPER};
 
-use crate::base::escape::FILTERS;
+use crate::base::escape::{FILTERS, percent_encode};
 use crate::secrets::derived_secret::{derived_key, derived_uuid};
 
 /// The minimum length of an escaped or encoded form of a secret. Shorter strings would match unrelated text.
@@ -58,14 +58,6 @@ pub(super) fn forms(value: &str) -> Vec<String> {
 fn xml_escape(value: &str) -> String {
     let pairs = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\'', "&#39;")];
     pairs.iter().fold(value.to_owned(), |text, (c, entity)| text.replace(*c, entity))
-}
-
-/// Percent-encodes every byte except ASCII letters, digits and the characters in `safe`.
-fn percent_encode(value: &str, safe: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || safe.as_bytes().contains(&byte);
-    let encode =
-        |byte: &u8| if plain(*byte) { char::from(*byte).to_string() } else { format!("%{byte:02X}") };
-    value.as_bytes().iter().map(encode).collect()
 }
 
 /// Converts the two hex digits after each `%` to lower case.

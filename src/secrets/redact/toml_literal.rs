@@ -1,6 +1,24 @@
-//! Location of the string literals in a value. Also works on text that is not valid TOML.
+//! Location of the string literals and comments in TOML. Also works on text that is not valid TOML.
 
 use std::ops::Range;
+
+/// Returns the characters of a line that are outside strings, with their offsets.
+pub(crate) fn unquoted_chars(line: &str) -> impl Iterator<Item = (usize, char)> {
+    let mut quote = None;
+    line.char_indices().filter(move |&(_, c)| {
+        match quote {
+            None if c == '"' || c == '\'' => quote = Some(c),
+            None => return true,
+            Some(open) if c == open => quote = None,
+            Some(_) => {}
+        }
+        false
+    })
+}
+
+pub(crate) fn without_comment(line: &str) -> &str {
+    unquoted_chars(line).find(|(_, c)| *c == '#').map_or(line, |(at, _)| &line[..at])
+}
 
 /// Finds the strings in the list or inline table at the start of `range`.
 ///

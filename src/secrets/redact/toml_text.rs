@@ -5,8 +5,9 @@
 
 use std::ops::Range;
 
-use super::toml_literal::{string_literals, value_span};
+use super::toml_literal::{string_literals, value_span, without_comment};
 use super::{Redactor, is_secret_name};
+use crate::base::span::line_indices;
 
 /// A predicate that takes a table name and a key name, and returns true if the schema has that key in that
 /// table.
@@ -26,17 +27,15 @@ pub(crate) fn redact_toml(text: &str, is_known_key: KnownKey) -> (String, Vec<Li
     let mut found = Vec::new();
     let mut hidden = Vec::new();
     find_private_keys(text, &mut found);
-    let (mut start, mut table, mut redactor) = (0, "?", Redactor::default());
+    let (mut table, mut redactor) = ("?", Redactor::default());
     let mut scan = ListScan { scanned_until: 0, is_terminated: true, is_known_key };
-    for line in text.split_inclusive('\n') {
+    for (start, line) in line_indices(text) {
         let extent = start..start + line.len();
-        start = extent.end;
         if line.trim_start().starts_with('[') {
             table = line.trim().trim_matches(['[', ']']);
         }
         hidden.extend(
-            find_outside_values(&mut redactor, line)
-                .map(|span| extent.start + span.start..extent.start + span.end),
+            find_outside_values(&mut redactor, line).map(|span| start + span.start..start + span.end),
         );
         if !line.trim_start().starts_with('#') {
             find_assignments(text, extent.clone(), table, &mut scan, &mut found);
@@ -59,20 +58,8 @@ pub(crate) fn redact_toml(text: &str, is_known_key: KnownKey) -> (String, Vec<Li
 /// Finds secrets that are not TOML values but would appear in a quoted line: in a comment, or after `:`
 /// instead of `=`, including continuation lines.
 fn find_outside_values(redactor: &mut Redactor, line: &str) -> impl Iterator<Item = Range<usize>> + use<> {
-    let mut quote = None;
-    let mark = line.char_indices().find(|(_, c)| match (quote, c) {
-        (None, '#') => true,
-        (None, '"' | '\'') => {
-            quote = Some(*c);
-            false
-        }
-        (Some(open), c) if open == *c => {
-            quote = None;
-            false
-        }
-        _ => false,
-    });
-    let (code, comment) = line.trim_end().split_at(mark.map_or(line.trim_end().len(), |(at, _)| at));
+    let line = line.trim_end();
+    let (code, comment) = line.split_at(without_comment(line).len());
     let in_comment =
         super::find_secret_span(comment).map(|span| code.len() + span.start..code.len() + span.end);
     let code = (redactor.is_inside_secret() || !code.contains('='))

@@ -94,19 +94,44 @@ pub(crate) async fn connect_hosts(
     Ok(gathered)
 }
 
+/// Like [`connect_hosts`], with a progress display of its own.
+pub(crate) async fn connect_with_progress(
+    ui: &Ui,
+    workspace: &Workspace,
+    names: &[&str],
+) -> Result<HostResults<Arc<Connection>>, Failure> {
+    connect_hosts(workspace, names, &Reporter::for_read_only(ui)).await
+}
+
+/// Connects to the hosts in `needs`, and returns their facts.
+pub(crate) async fn observe_hosts(
+    ui: &Ui,
+    workspace: &Workspace,
+    needs: &BTreeMap<String, Needs>,
+) -> Result<ObservedState, Failure> {
+    let names: Vec<&str> = needs.keys().map(String::as_str).collect();
+    Ok(connect_and_observe(ui, workspace, &names, needs).await?.1)
+}
+
 /// Connects to every host, and returns the connections together with the gathered facts.
 pub(crate) async fn connect_and_observe_all(
     ui: &Ui,
     workspace: &Workspace,
     needs: &BTreeMap<String, Needs>,
 ) -> Result<(HostResults<Arc<Connection>>, ObservedState), Failure> {
-    let names: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
+    connect_and_observe(ui, workspace, &workspace.host_names(), needs).await
+}
+
+pub(crate) async fn connect_and_observe(
+    ui: &Ui,
+    workspace: &Workspace,
+    names: &[&str],
+    needs: &BTreeMap<String, Needs>,
+) -> Result<(HostResults<Arc<Connection>>, ObservedState), Failure> {
     let reporter = Reporter::for_read_only(ui);
-    let reached = connect_hosts(workspace, &names, &reporter).await;
-    let reached = reached.inspect_err(|_| reporter.finish())?;
-    let observed = observe(workspace, &probers_for(&reached), needs, &reporter).await;
-    reporter.finish();
-    Ok((reached, observed?))
+    let reached = connect_hosts(workspace, names, &reporter).await?;
+    let observed = observe(workspace, &probers_for(&reached), needs, &reporter).await?;
+    Ok((reached, observed))
 }
 
 /// Connects to a node that is no longer in the inventory, using the SSH settings of the first host.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
 use crate::exec::{Event, EventSink};
-use crate::report::error::{Failure, Reason};
+use crate::report::error::Failure;
 use crate::transport::{Connection, HeldProcess};
 
 const HEARTBEAT: Duration = Duration::from_secs(5);
@@ -37,8 +37,7 @@ impl HostAgent {
         link: &Connection,
         script: &str,
     ) -> Result<Self, Failure> {
-        let process = link.hold(script).await;
-        let process = process.map_err(|error| Failure::new(Reason::Host, format!("{host}: {error}")))?;
+        let process = link.hold(script).await.map_err(|error| Failure::on_host(host, error))?;
         Ok(Self {
             host: host.to_owned(),
             title,
@@ -118,6 +117,6 @@ impl HostAgent {
     }
 
     pub(crate) fn failure(&self, cause: &str) -> Failure {
-        Failure::new(Reason::Host, format!("{}: {cause}", self.host))
+        Failure::on_host(&self.host, cause)
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::checkout::{self, UnlistedPolicy};
 use crate::exec::LockedHosts;
-use crate::report::error::{Failure, Reason};
+use crate::report::error::Failure;
 use crate::report::ui::Ui;
 use crate::transport::Connection;
 use crate::workspace::Workspace;
@@ -38,11 +38,14 @@ impl UnlockedHosts {
     }
 
     /// Locks `host`, runs `script` on it and returns the script's stdout.
-    pub(crate) async fn run(&self, host: &str, script: &str, timeout: Duration) -> Result<String, Failure> {
+    pub(crate) async fn run_checked(
+        &self,
+        host: &str,
+        script: &str,
+        timeout: Duration,
+    ) -> Result<String, Failure> {
         let matching = self.links.iter().filter(|(name, _)| *name == host);
         let host_link = matching.map(|(name, link)| (name.clone(), Arc::clone(link))).collect();
-        let hosts = LockedHosts::lock(&host_link, self.command).await?;
-        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
-        hosts.run_checked(host, script, timeout).await.map_err(failed)
+        Ok(LockedHosts::lock(&host_link, self.command).await?.run_checked(host, script, timeout).await?)
     }
 }

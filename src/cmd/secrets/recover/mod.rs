@@ -24,7 +24,6 @@ use crate::cmd::runtime::block_on;
 use crate::exec::now;
 use crate::inventory::Inventory;
 use crate::plan::ObservedState;
-use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::age::AgeError;
@@ -40,15 +39,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exi
     let existing = load_existing(ui, &workspace)?;
     workspace.store.check_recipients().map_err(|error| recipients_failure(&workspace, error))?;
     let survey = Survey::new(&workspace);
-    let reporter = Reporter::for_read_only(ui);
-    let observed = block_on(async {
-        let reached =
-            connect::connect_probers(&workspace, &snapshot::managed_host_names(&workspace), &reporter)
-                .await?;
-        connect::observe(&workspace, &reached, &survey.needs(&workspace.hosts), &reporter).await
-    });
-    reporter.finish();
-    let observed = observed??;
+    let (names, needs) = (snapshot::managed_host_names(&workspace), survey.needs(&workspace.hosts));
+    let (_, observed) = block_on(connect::connect_and_observe(ui, &workspace, &names, &needs))??;
     observed.check_ledger_formats()?;
     let recovery = recover(&workspace, &survey, &observed, existing.as_ref(), allow_missing)?;
     let is_changed = existing.as_ref() != Some(&recovery.secrets);

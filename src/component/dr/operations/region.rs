@@ -178,9 +178,9 @@ impl<'a> Region<'a> {
     }
 
     async fn run(&self, host: &str, script: &str) -> Result<String, Failure> {
-        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {}", why.trim()));
-        let locked = self.locked.as_ref().ok_or_else(|| failed("the region is unreachable".to_owned()))?;
-        Ok(locked.run_checked(host, script, SCRIPT_TIMEOUT).await.map_err(failed)?.trim().to_owned())
+        let locked =
+            self.locked.as_ref().ok_or_else(|| Failure::on_host(host, "the region is unreachable"))?;
+        Ok(locked.run_checked(host, script, SCRIPT_TIMEOUT).await?.trim().to_owned())
     }
 }
 

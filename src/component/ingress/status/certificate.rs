@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::facts::Fact;
 use crate::inventory::Inventory;
 use crate::inventory::product::ingress::Certificate;
-use crate::report::section::{HealthFindings, LineSeverity, StatusContext};
+use crate::report::section::{HealthFindings, LineSeverity, StatusContext, StatusSection};
 use crate::secrets::pki;
 
 /// The certificate file that Traefik reads on each node, unless cert-manager manages the
@@ -34,40 +34,40 @@ pub(super) fn is_managed_by_cert_manager(inventory: &Inventory) -> bool {
 }
 
 impl CertificateExpiry {
-    /// Returns the earliest expiry of the ingress certificates, together with the problems about
-    /// missing or unreadable certificates.
-    pub(super) fn assess(cluster: &StatusContext<'_>) -> (Option<Self>, HealthFindings) {
-        match cluster.inventory.ingress.certificate {
-            Certificate::Dns01 | Certificate::Http01 if is_managed_by_cert_manager(cluster.inventory) => {
-                Self::from_cert_manager(cluster)
+    /// Returns the earliest expiry of the ingress certificates, and adds missing or unreadable
+    /// certificates to `findings`.
+    pub(super) fn assess(cluster: &StatusContext<'_>, findings: &mut HealthFindings) -> Option<Self> {
+        let advice = match cluster.inventory.ingress.certificate {
+            _ if is_managed_by_cert_manager(cluster.inventory) => {
+                return Self::from_cert_manager(cluster, findings);
             }
-            Certificate::Dns01 | Certificate::Http01 => (None, HealthFindings::default()),
-            Certificate::SelfSigned => {
-                Self::from_files(cluster, "run `hacluster apply` to renew the certificate")
-            }
-            Certificate::Provided => Self::from_files(cluster, "provide a new certificate"),
-        }
+            Certificate::Dns01 | Certificate::Http01 => return None,
+            Certificate::SelfSigned => "run `hacluster apply` to renew the certificate",
+            Certificate::Provided => "provide a new certificate",
+        };
+        Self::from_files(cluster, advice, findings)
     }
 
-    fn from_cert_manager(cluster: &StatusContext<'_>) -> (Option<Self>, HealthFindings) {
-        let (mut condition, now) = (HealthFindings::default(), cluster.view.now);
+    fn from_cert_manager(cluster: &StatusContext<'_>, findings: &mut HealthFindings) -> Option<Self> {
+        let now = cluster.view.now;
         let Some(issued) = cluster.view.services.kubernetes.certificate else {
-            condition.unknown.push("the expiry date of the ingress certificate is unknown".to_owned());
-            return (None, condition);
+            findings.unknown.push("the expiry date of the ingress certificate is unknown".to_owned());
+            return None;
         };
         let Some(ends) = issued.expires else {
-            condition.problems.push("cert-manager has not issued the ingress certificate yet".to_owned());
-            return (None, condition);
+            findings.problems.push("cert-manager has not issued the ingress certificate yet".to_owned());
+            return None;
         };
         let due = issued.renewal.map_or(ends.saturating_sub(RENEWAL_DAYS * DAY), |renewal| renewal + DAY);
-        (
-            Some(Self::new(ends, now, (now > due).then_some("cert-manager did not renew the certificate"))),
-            condition,
-        )
+        Some(Self::new(ends, now, (now > due).then_some("cert-manager did not renew the certificate")))
     }
 
-    fn from_files(cluster: &StatusContext<'_>, advice: &'static str) -> (Option<Self>, HealthFindings) {
-        let (mut condition, mut ends) = (HealthFindings::default(), Vec::new());
+    fn from_files(
+        cluster: &StatusContext<'_>,
+        advice: &'static str,
+        findings: &mut HealthFindings,
+    ) -> Option<Self> {
+        let mut ends = Vec::new();
         // Unreachable hosts are skipped because they are reported elsewhere.
         for (name, facts) in
             cluster.hosts_with_role("ingress").filter_map(|host| cluster.facts.get_key_value(&host.name))
@@ -76,18 +76,18 @@ impl CertificateExpiry {
                 Some(Fact::Present(text)) => match pki::parse_certificate(text) {
                     Some(certificate) => ends.push(certificate.not_after),
                     None => {
-                        condition.problems.push(format!("{CERTIFICATE_PATH} on {name} is not a certificate"));
+                        findings.problems.push(format!("{CERTIFICATE_PATH} on {name} is not a certificate"));
                     }
                 },
                 Some(Fact::Absent) => {
-                    condition.problems.push(format!("the ingress has no certificate on {name}"));
+                    findings.problems.push(format!("the ingress has no certificate on {name}"));
                 }
-                _ => condition.unknown.push(format!("{CERTIFICATE_PATH} on {name} could not be read")),
+                _ => findings.unknown.push(format!("{CERTIFICATE_PATH} on {name} could not be read")),
             }
         }
         let now = cluster.view.now;
         let is_due = |ends: u64| ends <= now + RENEWAL_DAYS * DAY;
-        (ends.into_iter().min().map(|ends| Self::new(ends, now, is_due(ends).then_some(advice))), condition)
+        ends.into_iter().min().map(|ends| Self::new(ends, now, is_due(ends).then_some(advice)))
     }
 
     fn new(ends: u64, now: u64, renew: Option<&'static str>) -> Self {
@@ -96,18 +96,17 @@ impl CertificateExpiry {
         Self { ends: ends_on, days_left: ends.saturating_sub(now) / DAY, expired: ends <= now, renew }
     }
 
-    pub(super) fn summary(&self) -> (String, LineSeverity) {
+    pub(super) fn add_to_section(&self, section: &mut StatusSection) {
         let ends = &self.ends;
-        match self.renew {
+        let (text, severity) = match self.renew {
             Some(renew) if self.expired => (format!("expired on {ends}: {renew}"), LineSeverity::Critical),
             None if self.expired => (format!("expired on {ends}"), LineSeverity::Critical),
             Some(renew) => (format!("expires on {ends}: {renew}"), LineSeverity::Warning),
             None => (format!("valid until {ends}"), LineSeverity::Normal),
+        };
+        section.lines.push(("ingress cert", text, severity));
+        if self.expired {
+            section.findings.problems.push(format!("the ingress certificate expired on {ends}"));
         }
-    }
-
-    pub(super) fn condition(&self) -> HealthFindings {
-        let message = || format!("the ingress certificate expired on {}", self.ends);
-        HealthFindings { problems: self.expired.then(message).into_iter().collect(), unknown: Vec::new() }
     }
 }

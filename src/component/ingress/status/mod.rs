@@ -35,16 +35,10 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let address = cluster.inventory.vip.ingress.filter(|_| ingress.enabled.on());
     let Some(address) = address.filter(|_| cluster.view.services.k3s.is_formed) else { return section };
     let vip = locate_vip(cluster, address.to_string());
-    let (text, tone) = vip.summary();
-    section.lines.push(("ingress VIP", text, tone));
-    section.findings = vip.condition(None);
-    section.outages.extend(vip.is_down(None).then_some("vip.ingress"));
-    let (expiry, problems) = CertificateExpiry::assess(cluster);
-    section.findings.extend(problems);
+    vip.add_to_section(&mut section, "ingress VIP", "vip.ingress", None);
+    let expiry = CertificateExpiry::assess(cluster, &mut section.findings);
     if let Some(expiry) = &expiry {
-        let (text, tone) = expiry.summary();
-        section.lines.push(("ingress cert", text, tone));
-        section.findings.extend(expiry.condition());
+        expiry.add_to_section(&mut section);
     }
     section.values = [("ingress_vip", json!(vip)), ("ingress_certificate", json!(expiry))].into();
     section

@@ -83,9 +83,8 @@ impl<'a> SnapshotRestore<'a> {
 
     async fn call(&self, host: &str, command: &[&str]) -> Result<(), Failure> {
         let script = format!("{FUNCTIONS}\n{}\n", words(command.iter().copied()));
-        let failed = |why: String| {
-            Failure::new(Reason::Host, format!("cannot restore {}: {host}: {why}", self.snapshot.name))
-        };
+        let failed =
+            |error| Failure::new(Reason::Host, format!("cannot restore {}: {error}", self.snapshot.name));
         self.hosts.run_checked(host, &script, STEP_TIMEOUT).await.map(drop).map_err(failed)
     }
 }

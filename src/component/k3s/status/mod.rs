@@ -70,21 +70,17 @@ fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
     if !k3s.is_formed {
         return problems;
     }
-    let assess = |host: &Host| {
+    for host in cluster.hosts_with_role("k3s") {
         let (name, health) = (&host.name, k3s.member_health(&host.name).health);
         match health {
             _ if !k3s.members.is_empty() && !k3s.members.iter().any(|row| row.name == *name) => {
-                (Health::Unhealthy, format!("K3s on {name} has not joined"))
+                problems.problems.push(format!("K3s on {name} has not joined"));
             }
             // Skip this server, because `status` already reports its Kubernetes node as not ready.
-            Health::Unknown if nodes::is_not_ready(cluster, host) => (Health::Healthy, String::new()),
-            Health::Unknown => (health, format!("the health of K3s on {name} is unknown")),
-            _ => (health, format!("K3s on {name} is not ready")),
+            Health::Unknown if nodes::is_not_ready(cluster, host) => {}
+            Health::Unknown => problems.unknown.push(format!("the health of K3s on {name} is unknown")),
+            _ => problems.add(health, format!("K3s on {name} is not ready")),
         }
-    };
-    for host in cluster.hosts_with_role("k3s") {
-        let (health, message) = assess(host);
-        problems.add(health, message);
     }
     problems
 }

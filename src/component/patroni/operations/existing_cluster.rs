@@ -23,12 +23,11 @@ impl ExistingCluster {
     /// Queries every member, and fails if the cluster cannot be adopted safely.
     pub(crate) async fn inspect(hosts: &UnlockedHosts, workspace: &Workspace) -> Result<Self, Failure> {
         let port = workspace.inventory.postgres.port;
-        let members =
-            workspace.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str());
+        let members = workspace.names_with_role("patroni").into_iter();
         let query_member = async |name: &str| {
-            let output = hosts.run(name, &adopt::probe_script(port), COMMAND_TIMEOUT).await?;
+            let output = hosts.run_checked(name, &adopt::probe_script(port), COMMAND_TIMEOUT).await?;
             let state = serde_json::from_str(&output);
-            let state = state.map_err(|why| Failure::new(Reason::Host, format!("{name}: {why}: {output}")));
+            let state = state.map_err(|why| Failure::on_host(name, format!("{why}: {output}")));
             Ok::<(String, AdoptionState), Failure>((name.to_owned(), state?))
         };
         let states = try_join_all(members.map(query_member)).await?;
@@ -56,9 +55,9 @@ impl ExistingCluster {
     /// Pauses and stops the existing Patroni on all members. The replicas keep streaming without
     /// it.
     pub(crate) async fn stop_patroni(&self, hosts: &UnlockedHosts, port: u16) -> Result<(), Failure> {
-        hosts.run(&self.leader, &adopt::pause_script(), COMMAND_TIMEOUT).await?;
+        hosts.run_checked(&self.leader, &adopt::pause_script(), COMMAND_TIMEOUT).await?;
         let (leave, all) = (adopt::detach_script(port), self.replicas.iter().chain([&self.leader]));
-        try_join_all(all.map(|host| hosts.run(host, &leave, COMMAND_TIMEOUT))).await.map(drop)
+        try_join_all(all.map(|host| hosts.run_checked(host, &leave, COMMAND_TIMEOUT))).await.map(drop)
     }
 }
 

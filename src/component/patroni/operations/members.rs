@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 
 use crate::component::patroni::rest::wait_until_running_script;
 use crate::exec::LockedHosts;
-use crate::report::error::{Failure, Reason};
+use crate::report::error::Failure;
 use crate::report::ui::Ui;
 
 /// The timeout for stopping or starting Patroni. A clean stop ends with a checkpoint, for which the
@@ -52,11 +52,9 @@ impl PostgresMembers<'_> {
     }
 
     async fn run_on_host(&self, host: &str, script: &str, timeout: Duration) -> Result<(), Failure> {
-        let failed = |why: String| {
-            let hint = "run `hacluster apply` to start PostgreSQL on the nodes where it is stopped";
-            Failure::new(Reason::Host, format!("{host}: {why}")).hint(hint)
-        };
-        self.hosts.run_checked(host, script, timeout).await.map(drop).map_err(failed)
+        let hint = "run `hacluster apply` to start PostgreSQL on the nodes where it is stopped";
+        let result = self.hosts.run_checked(host, script, timeout).await;
+        result.map(drop).map_err(|error| Failure::from(error).hint(hint))
     }
 
     pub(crate) fn report_done(&self, message: &str, since: Instant) -> Result<(), Failure> {

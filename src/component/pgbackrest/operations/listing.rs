@@ -13,7 +13,6 @@ use super::recovery_agent;
 use crate::component::pgbackrest::archiver::Archiver;
 use crate::component::pgbackrest::{Backups, Catalog, Damage, Instance};
 use crate::facts::{Fact, Facts, Needs};
-use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Connection;
@@ -83,12 +82,8 @@ pub(crate) async fn list(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Resu
         (host.name.clone(), Needs { queries, ..Needs::default() })
     });
     let needs: BTreeMap<String, Needs> = needs.collect();
-    let reporter = Reporter::for_read_only(ui);
-    let reached =
-        connect::connect_hosts(workspace, names, &reporter).await.inspect_err(|_| reporter.finish())?;
-    let observed = connect::observe(workspace, &connect::probers_for(&reached), &needs, &reporter).await;
-    reporter.finish();
-    let facts = observed?.facts;
+    let (reached, observed) = connect::connect_and_observe(ui, workspace, names, &needs).await?;
+    let facts = observed.facts;
     let mut listings = Vec::new();
     for instance in instances {
         let mut views: Vec<HostView<'_>> =

@@ -78,9 +78,7 @@ impl<'a> Request<'a> {
         check_restorable(&catalog, session.instance.version)?;
         let reporter = Reporter::for_read_only(session.ui);
         let mut search = Search { agent, catalog: &catalog, reporter: &reporter, found: BTreeMap::new() };
-        let plan = self.plan(&mut search).await;
-        reporter.finish();
-        let mut plan = plan?;
+        let mut plan = self.plan(&mut search).await?;
         let mut warnings = Vec::new();
         if !is_archived && plan.timeline == catalog.current_timeline() {
             plan.end_of_archive = None;

@@ -33,24 +33,6 @@ pub(crate) struct Session<'a> {
     started: Instant,
 }
 
-/// Connects to the hosts with the `backup` role. Fails if none is reachable.
-async fn connect_to_backup_hosts(
-    ui: &Ui,
-    workspace: &Workspace,
-) -> Result<connect::HostConnections, Failure> {
-    let is_involved = |host: &&crate::inventory::Host| host.has("backup");
-    let names: Vec<&str> =
-        workspace.hosts.iter().filter(is_involved).map(|host| host.name.as_str()).collect();
-    let reporter = Reporter::for_read_only(ui);
-    let reached = connect::connect_hosts(workspace, &names, &reporter).await;
-    reporter.finish();
-    let reached = reached?;
-    if reached.ok.is_empty() {
-        return Err(no_host_error::no_usable_host_error(workspace, &reached.failed));
-    }
-    Ok(reached.ok)
-}
-
 impl<'a> Session<'a> {
     /// Starts an agent on each reachable host of the instance. Nothing is locked or changed yet.
     pub(crate) async fn open(
@@ -58,7 +40,12 @@ impl<'a> Session<'a> {
         workspace: &'a Workspace,
         instance: Instance,
     ) -> Result<Self, Failure> {
-        let reached = connect_to_backup_hosts(ui, workspace).await?;
+        let reached =
+            connect::connect_with_progress(ui, workspace, &workspace.names_with_role("backup")).await?;
+        if reached.ok.is_empty() {
+            return Err(no_host_error::no_usable_host_error(workspace, &reached.failed));
+        }
+        let reached = reached.ok;
         checkout::check(ui, workspace, &reached, UnlistedPolicy::Warn).await?;
         let hosts: Vec<_> = workspace.hosts.iter().filter(|host| instance.runs_on(host)).collect();
         let inspections = hosts.iter().map(|host| async {

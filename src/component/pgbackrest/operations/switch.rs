@@ -139,8 +139,15 @@ impl Switch {
         );
         let replicas = rejoin(session.members.others(self.member).collect(), fields);
         let backup = async {
-            let output = session.locked.as_ref()?.run(&backup_host, &script, BACKUP_TIMEOUT).await;
-            output.map_or_else(Some, |output| (!output.success()).then(|| output.redacted_error_text()))
+            Some(
+                session
+                    .locked
+                    .as_ref()?
+                    .run_checked(&backup_host, &script, BACKUP_TIMEOUT)
+                    .await
+                    .err()?
+                    .cause,
+            )
         };
         let (replicas, backup_error) = join(replicas, backup).await;
         let rejoined = replicas.iter().filter(|result| result.is_ok()).count();

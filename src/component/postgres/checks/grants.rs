@@ -5,22 +5,18 @@ use crate::inventory::Inventory;
 use crate::inventory::product::postgres::objects::{GrantOn, PostgresGrant, Privilege};
 
 pub(crate) fn errors(inventory: &Inventory) -> Vec<Problem> {
-    let each = inventory.postgres.grant.iter().enumerate();
-    each.flat_map(|(index, grant)| {
-        let all =
-            [privilege_errors(grant), target_errors(inventory, grant), duplicate_errors(inventory, index)]
-                .concat();
-        let path = move |key: &str| format!("postgres.grant[{index}]{key}");
-        let problem = move |error: GrantError| {
-            inventory.problem("HAC-E059", &path(&error.key), error.message).help(error.help)
-        };
-        all.into_iter().map(problem).collect::<Vec<_>>()
-    })
-    .collect()
+    let mut problems = Vec::new();
+    for (index, grant) in inventory.postgres.grant.iter().enumerate() {
+        let errors = privilege_errors(grant).into_iter().chain(target_errors(inventory, grant));
+        for GrantError { key, message, help } in errors.chain(duplicate_error(inventory, index)) {
+            let path = format!("postgres.grant[{index}]{key}");
+            problems.push(inventory.problem("HAC-E059", &path, message).help(help));
+        }
+    }
+    problems
 }
 
 /// A problem with a grant. `key` is appended to the grant's path, and is empty for the whole grant.
-#[derive(Clone)]
 struct GrantError {
     key: String,
     message: String,
@@ -91,18 +87,14 @@ fn target_errors(inventory: &Inventory, grant: &PostgresGrant) -> Vec<GrantError
 
 /// Reports a second grant to the same user on the same object, because each would revoke the privileges
 /// of the other.
-fn duplicate_errors(inventory: &Inventory, index: usize) -> Vec<GrantError> {
+fn duplicate_error(inventory: &Inventory, index: usize) -> Option<GrantError> {
     let grants = &inventory.postgres.grant;
     let key = |item: &PostgresGrant| {
         (item.instance, item.user.clone(), item.database.clone(), item.schema.clone(), item.target())
     };
     let is_duplicate = grants[..index].iter().any(|other| key(other) == key(&grants[index]));
     let message = format!("\"{}\" has two grants on the same object", grants[index].user);
-    if is_duplicate {
-        vec![grant_error("", message, "merge the privileges into one grant")]
-    } else {
-        Vec::new()
-    }
+    is_duplicate.then(|| grant_error("", message, "merge the privileges into one grant"))
 }
 
 fn singular(on: GrantOn) -> &'static str {

@@ -4,7 +4,7 @@ use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::objects::{HbaType, PostgresHba};
 
-use super::objects::{database_names, undeclared_name, user_names};
+use super::objects::KnownNames;
 
 const METHODS: &[&str] = &["scram-sha-256", "cert", "peer", "reject"];
 
@@ -82,21 +82,14 @@ pub(crate) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
     for (index, rule) in inventory.postgres.hba.iter().enumerate() {
         let user = rule.user.strip_prefix('+').unwrap_or(&rule.user);
         if user != "all" {
-            let (path, known) = (format!("postgres.hba[{index}].user"), user_names(inventory, rule.instance));
-            problems.extend(undeclared_name(inventory, &path, "user", (rule.instance, user), &known));
+            let known = KnownNames::users(inventory, rule.instance);
+            problems.extend(known.check(&format!("postgres.hba[{index}].user"), user));
         }
         let is_builtin =
             ["all", "postgres", "replication", "sameuser", "samerole"].contains(&&*rule.database);
         if !is_builtin {
-            let (path, known) =
-                (format!("postgres.hba[{index}].database"), database_names(inventory, rule.instance));
-            problems.extend(undeclared_name(
-                inventory,
-                &path,
-                "database",
-                (rule.instance, &rule.database),
-                &known,
-            ));
+            let known = KnownNames::databases(inventory, rule.instance);
+            problems.extend(known.check(&format!("postgres.hba[{index}].database"), &rule.database));
         }
     }
     problems
@@ -122,7 +115,8 @@ pub(crate) fn ambiguous_names(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (index, rule) in inventory.postgres.hba.iter().enumerate() {
         for (key, name) in [("database", &*rule.database), ("user", &*rule.user)] {
-            let is_user = || user_names(inventory, rule.instance).iter().any(|user| user == name);
+            let is_user =
+                || KnownNames::users(inventory, rule.instance).names.iter().any(|user| user == name);
             let meaning = match name.chars().next() {
                 Some('/') => "a regular expression",
                 Some('+') if key == "user" && is_user() => "the members of a role",

@@ -122,31 +122,48 @@ pub(crate) fn reserved(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// Returns a problem if `name` is not in `known`. `kind` is "user" or "database".
-pub(crate) fn undeclared_name(
-    inventory: &Inventory,
-    path: &str,
-    kind: &str,
-    (instance, name): (PostgresInstance, &str),
-    known: &[String],
-) -> Option<Problem> {
-    if known.iter().any(|other| other == name) {
-        return None;
+/// The users or databases of one server to which other keys may refer.
+pub(crate) struct KnownNames<'i> {
+    pub(crate) inventory: &'i Inventory,
+    pub(crate) instance: PostgresInstance,
+    /// Either "user" or "database".
+    pub(crate) kind: &'static str,
+    pub(crate) names: Vec<String>,
+}
+
+impl<'i> KnownNames<'i> {
+    pub(crate) fn users(inventory: &'i Inventory, instance: PostgresInstance) -> Self {
+        Self { inventory, instance, kind: "user", names: names_on_server(users(inventory), instance) }
     }
-    let help = match nearest(name, known.iter().map(String::as_str)) {
-        Some(near) => format!("did you mean \"{near}\"?"),
-        None if instance == PostgresInstance::Cluster => {
-            format!("add a [[postgres.{kind}]] table with name = {name:?}")
+
+    pub(crate) fn databases(inventory: &'i Inventory, instance: PostgresInstance) -> Self {
+        Self { inventory, instance, kind: "database", names: names_on_server(databases(inventory), instance) }
+    }
+
+    /// Adds names that exist without being declared.
+    pub(crate) fn with(mut self, built_in: &[&str]) -> Self {
+        self.names.extend(built_in.iter().map(|name| (*name).to_owned()));
+        self
+    }
+
+    /// Returns a problem at `path` if `name` is not known.
+    pub(crate) fn check(&self, path: &str, name: &str) -> Option<Problem> {
+        let Self { inventory, instance, kind, names } = self;
+        if names.iter().any(|other| other == name) {
+            return None;
         }
-        None => {
-            format!("add a [[postgres.{kind}]] table with name = {name:?} and instance = \"{instance}\"")
-        }
-    };
-    Some(
-        inventory
-            .problem("HAC-E043", path, format!("the {kind} \"{name}\" is not declared in the inventory"))
-            .help(help),
-    )
+        let help = match nearest(name, names.iter().map(String::as_str)) {
+            Some(near) => format!("did you mean \"{near}\"?"),
+            None if *instance == PostgresInstance::Cluster => {
+                format!("add a [[postgres.{kind}]] table with name = {name:?}")
+            }
+            None => {
+                format!("add a [[postgres.{kind}]] table with name = {name:?} and instance = \"{instance}\"")
+            }
+        };
+        let message = format!("the {kind} \"{name}\" is not declared in the inventory");
+        Some(inventory.problem("HAC-E043", path, message).help(help))
+    }
 }
 
 fn names_on_server(list: Vec<DeclaredName>, instance: PostgresInstance) -> Vec<String> {
@@ -159,51 +176,24 @@ pub(super) fn major_version(inventory: &Inventory, instance: PostgresInstance) -
     own.and_then(|version| version.as_u64()?.try_into().ok()).unwrap_or(*inventory.postgres.version)
 }
 
-pub(crate) fn user_names(inventory: &Inventory, instance: PostgresInstance) -> Vec<String> {
-    names_on_server(users(inventory), instance)
-}
-
-pub(crate) fn database_names(inventory: &Inventory, instance: PostgresInstance) -> Vec<String> {
-    names_on_server(databases(inventory), instance)
-}
-
 pub(crate) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
     let postgres = &inventory.postgres;
-    let users = |instance: PostgresInstance| user_names(inventory, instance);
-    let with = |instance: PostgresInstance, more: &[&str]| -> Vec<String> {
-        users(instance).into_iter().chain(more.iter().map(|name| (*name).to_owned())).collect()
-    };
     let mut problems = Vec::new();
     for (index, user) in postgres.user.iter().enumerate() {
+        let known = KnownNames::users(inventory, user.instance).with(PREDEFINED_ROLES);
         for (position, group) in user.member_of.iter().enumerate() {
-            let path = format!("postgres.user[{index}].member_of[{position}]");
-            let known = with(user.instance, PREDEFINED_ROLES);
-            problems.extend(undeclared_name(inventory, &path, "user", (user.instance, group), &known));
+            problems.extend(known.check(&format!("postgres.user[{index}].member_of[{position}]"), group));
         }
     }
     for (index, database) in postgres.database.iter().enumerate() {
-        let path = format!("postgres.database[{index}].owner");
-        problems.extend(undeclared_name(
-            inventory,
-            &path,
-            "user",
-            (database.instance, &database.owner),
-            &with(database.instance, &["postgres"]),
-        ));
+        let known = KnownNames::users(inventory, database.instance).with(&["postgres"]);
+        problems.extend(known.check(&format!("postgres.database[{index}].owner"), &database.owner));
     }
     for (index, grant) in postgres.grant.iter().enumerate() {
         let path = |key: &str| format!("postgres.grant[{index}].{key}");
-        let known = users(grant.instance);
-        problems.extend(undeclared_name(
-            inventory,
-            &path("user"),
-            "user",
-            (grant.instance, &grant.user),
-            &known,
-        ));
-        let databases = database_names(inventory, grant.instance);
-        let database = (grant.instance, &*grant.database);
-        problems.extend(undeclared_name(inventory, &path("database"), "database", database, &databases));
+        problems.extend(KnownNames::users(inventory, grant.instance).check(&path("user"), &grant.user));
+        let databases = KnownNames::databases(inventory, grant.instance);
+        problems.extend(databases.check(&path("database"), &grant.database));
     }
     problems
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::objects::{database_names, undeclared_name, user_names};
+use super::objects::KnownNames;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 
@@ -28,17 +28,10 @@ pub(crate) fn errors(inventory: &Inventory) -> Vec<Problem> {
                     .help("remove one of the declarations"),
             );
         }
-        let databases = database_names(inventory, instance);
-        problems.extend(undeclared_name(
-            inventory,
-            &path("database"),
-            "database",
-            (instance, &schema.database),
-            &databases,
-        ));
+        let databases = KnownNames::databases(inventory, instance);
+        problems.extend(databases.check(&path("database"), &schema.database));
         if let Some(owner) = schema.owner.as_deref().filter(|owner| *owner != "postgres") {
-            let users = user_names(inventory, instance);
-            problems.extend(undeclared_name(inventory, &path("owner"), "user", (instance, owner), &users));
+            problems.extend(KnownNames::users(inventory, instance).check(&path("owner"), owner));
         }
     }
     problems

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::objects::{database_names, major_version, undeclared_name};
+use super::objects::{KnownNames, major_version};
 use super::parameters::problem_at_key;
 use super::server_parameters;
 use crate::base::problem::Problem;
@@ -21,10 +21,8 @@ pub(crate) fn errors(inventory: &Inventory) -> Vec<Problem> {
         problems.extend(check_table(inventory, &path, user.instance, &user.parameters));
         for (database, parameters) in &user.database_parameters {
             let path = format!("postgres.user[{index}].database_parameters.{database}");
-            let known = [database_names(inventory, user.instance), vec!["postgres".to_owned()]].concat();
-            if let Some(mut problem) =
-                undeclared_name(inventory, &path, "database", (user.instance, database), &known)
-            {
+            let known = KnownNames::databases(inventory, user.instance).with(&["postgres"]);
+            if let Some(mut problem) = known.check(&path, database) {
                 // The name is the key, whereas the path locates its value.
                 if let Some(key) = inventory.name_of(&path, database) {
                     problem.labels[0].0 = key.span;

@@ -1,6 +1,6 @@
 //! Rules for replication slots.
 
-use super::objects::{database_names, undeclared_name};
+use super::objects::KnownNames;
 use crate::base::problem::Problem;
 use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresSlot, SlotType};
 use crate::inventory::{Inventory, Scalar};
@@ -56,18 +56,9 @@ pub(crate) fn keys_of_type(inventory: &Inventory) -> Vec<Problem> {
 }
 
 pub(crate) fn unknown_databases(inventory: &Inventory) -> Vec<Problem> {
-    let known: Vec<String> = database_names(inventory, PostgresInstance::Cluster)
-        .into_iter()
-        .chain(["postgres".to_owned()])
-        .collect();
+    let known = KnownNames::databases(inventory, PostgresInstance::Cluster).with(&["postgres"]);
     let missing = |(index, slot): (usize, &PostgresSlot)| {
-        undeclared_name(
-            inventory,
-            &format!("postgres.slot[{index}].database"),
-            "database",
-            (PostgresInstance::Cluster, slot.database.as_deref()?),
-            &known,
-        )
+        known.check(&format!("postgres.slot[{index}].database"), slot.database.as_deref()?)
     };
     slots(inventory).filter_map(missing).collect()
 }

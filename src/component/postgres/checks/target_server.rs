@@ -23,7 +23,7 @@ pub(crate) fn disabled_servers(inventory: &Inventory) -> Vec<Problem> {
     let problem = |(list, index, instance): (&&str, usize, &PostgresInstance)| {
         let message =
             format!("`instance` refers to the PostgreSQL server of [{instance}], which is not enabled");
-        let help = format!("remove the line, or add the table [{instance}] `instance`");
+        let help = format!("remove the line, or add the table [{instance}]");
         inventory.problem("HAC-E043", &format!("postgres.{list}[{index}].instance"), message).help(help)
     };
     orphaned.map(problem).collect()

@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::implicit_settings::{INITDB_SETTINGS, PATRONI_DEFAULTS, PATRONI_MANAGED};
-use self::repair::ConfigRepair;
 use self::value::{format_value, is_same_value, reflects_config_files};
 use crate::component::patroni::dotted::leaf_text;
 use crate::component::patroni::dynamic_config::invalid_json_problem;
@@ -282,17 +281,7 @@ impl ResourceKind for PostgresRuntimeConfig {
     }
 
     fn apply_script(&self, change: &Change) -> Script {
-        let seconds = 2 * self.config["cluster"]["loop_wait"].as_u64().unwrap_or(10) + 5;
-        let (settings, rules) = (self.settings(), self.rules());
-        let repair = ConfigRepair {
-            server: &self.server,
-            data: &self.data,
-            unit: &self.unit,
-            settings,
-            rules,
-            timeout_seconds: seconds,
-        };
-        Script::new(repair.script(change))
+        Script::new(self.repair_script(change))
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {

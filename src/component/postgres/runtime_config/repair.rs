@@ -1,21 +1,11 @@
 //! Builds the script that restores a server's declared configuration. It removes settings made
 //! outside Patroni, has Patroni rewrite its files, and waits until the server has loaded them.
 
+use super::PostgresRuntimeConfig;
 use super::implicit_settings::{INITDB_SETTINGS, PATRONI_MANAGED};
 use crate::base::shell::quote;
 use crate::base::sql::{literal, literals};
-use crate::facts::services::postgres::PostgresServer;
-use crate::playbook::resource::change::{Change, FieldChange, Fields};
-
-pub(super) struct ConfigRepair<'a> {
-    pub server: &'a PostgresServer,
-    pub data: &'a str,
-    pub unit: &'a str,
-    pub settings: Fields,
-    pub rules: Vec<String>,
-    /// The seconds to wait for Patroni to apply the configuration from etcd.
-    pub timeout_seconds: u64,
-}
+use crate::playbook::resource::change::{Change, FieldChange};
 
 /// The SQL that clears `postgresql.auto.conf` if the file contains any setting.
 ///
@@ -31,8 +21,10 @@ const RESET: &str = "SELECT 'ALTER SYSTEM RESET ALL' WHERE pg_read_file('postgre
 /// been correct all along, so only a new load time shows that edits to other files are in effect.
 const LOAD_TIME: &str = "SELECT extract(epoch FROM pg_conf_load_time());\n";
 
-impl ConfigRepair<'_> {
-    pub(super) fn script(&self, change: &Change) -> String {
+impl PostgresRuntimeConfig {
+    pub(super) fn repair_script(&self, change: &Change) -> String {
+        // The time to wait for Patroni to apply the configuration from etcd.
+        let seconds = 2 * self.config["cluster"]["loop_wait"].as_u64().unwrap_or(10) + 5;
         let run_sql =
             |sql: &str| format!("printf %s {} | {}", quote(sql), self.server.psql_command("postgres", false));
         let lines: String =
@@ -45,8 +37,7 @@ impl ConfigRepair<'_> {
              # Patroni takes a second after a reload to report pending restarts.\nsleep 2",
             reset = run_sql(RESET),
             load_time = run_sql(LOAD_TIME),
-            unit = quote(self.unit),
-            seconds = self.timeout_seconds,
+            unit = quote(&self.unit),
             done = run_sql(&self.is_loaded_query()),
         )
     }
@@ -56,7 +47,7 @@ impl ConfigRepair<'_> {
     /// instead. The command runs as `postgres`, which owns the directory.
     fn remove_line_command(&self, field: &FieldChange) -> Option<String> {
         let (file, line) = parse_location(&field.from)?;
-        let relative_path = file.strip_prefix(self.data)?.strip_prefix('/')?;
+        let relative_path = file.strip_prefix(self.data.as_str())?.strip_prefix('/')?;
         // The files matched here need no edit, because the repair rewrites them anyway.
         if ["postgresql.conf", "postgresql.auto.conf", "pg_hba.conf"].contains(&relative_path) {
             return None;
@@ -88,9 +79,10 @@ impl ConfigRepair<'_> {
     /// server has loaded them.
     fn is_loaded_query(&self) -> String {
         let row = |(name, value): (&String, &String)| format!("({}, {})", literal(name), literal(value));
-        let rows: Vec<String> = self.settings.iter().map(row).collect();
-        let known = self.settings.keys().map(String::as_str).chain(PATRONI_MANAGED);
-        let rules: Vec<String> = self.rules.iter().map(|rule| literal(rule)).collect();
+        let settings = self.settings();
+        let rows: Vec<String> = settings.iter().map(row).collect();
+        let known = settings.keys().map(String::as_str).chain(PATRONI_MANAGED);
+        let rules: Vec<String> = self.rules().iter().map(|rule| literal(rule)).collect();
         format!(
             "SELECT NOT EXISTS (SELECT FROM (VALUES {rows}) w (name, value) WHERE NOT EXISTS (SELECT FROM \
              pg_file_settings f WHERE lower(f.name) = w.name AND f.setting = w.value \
@@ -119,21 +111,21 @@ fn parse_location(from: &str) -> Option<(&str, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::facts::services::postgres::PostgresServer;
 
     #[test]
     fn a_setting_from_initdb_is_reset_to_its_default() {
         let server = PostgresServer { psql: "psql".to_owned(), port: "5432".to_owned() };
-        let (settings, rules) = (Fields::new(), Vec::new());
-        let repair = ConfigRepair {
-            server: &server,
-            data: "/d",
-            unit: "patroni.service",
-            settings,
-            rules,
-            timeout_seconds: 1,
+        let config = PostgresRuntimeConfig {
+            name: String::new(),
+            template: String::new(),
+            data: "/d".to_owned(),
+            unit: "patroni.service".to_owned(),
+            server,
+            config: serde_json::Value::Null,
         };
         let line = |name: &str, from: &str| {
-            repair.remove_line_command(&FieldChange {
+            config.remove_line_command(&FieldChange {
                 name: name.to_owned(),
                 from: from.to_owned(),
                 to: String::new(),

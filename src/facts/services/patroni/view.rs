@@ -133,12 +133,8 @@ impl PatroniView {
 
     /// Returns the hosts whose Patroni reports a running primary.
     pub(crate) fn primary_hosts(&self) -> Vec<&str> {
-        let is_one_of = |status: &Value, key: &str, values: &[&str]| {
-            status.get(key).and_then(Value::as_str).is_some_and(|value| values.contains(&value))
-        };
-        let is_running_primary = |status: &Value| {
-            is_one_of(status, "role", &["primary", "master"]) && is_one_of(status, "state", &["running"])
-        };
+        let is_running_primary =
+            |status: &Value| is_primary(status) && string_field(status, "state") == "running";
         self.statuses
             .iter()
             .filter(|(_, status)| is_running_primary(status))

@@ -16,7 +16,7 @@ use crate::facts::reading::Fact;
 use crate::secrets::secret::Secret;
 
 /// The settings needed to connect to a local PostgreSQL server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PostgresServer {
     /// The path of the psql binary itself instead of Debian's wrapper, such as
@@ -70,7 +70,7 @@ pub struct SessionDefaultKey {
 }
 
 /// The queries to run on one server.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PostgresNeeds {
     pub server: PostgresServer,
     pub roles: BTreeSet<String>,
@@ -92,18 +92,7 @@ pub struct PostgresNeeds {
 
 impl PostgresNeeds {
     pub fn new(server: &PostgresServer) -> Self {
-        Self {
-            server: server.clone(),
-            roles: BTreeSet::new(),
-            databases: BTreeSet::new(),
-            extensions: BTreeSet::new(),
-            schemas: BTreeSet::new(),
-            session_defaults: BTreeSet::new(),
-            grants: BTreeSet::new(),
-            ownership: BTreeSet::new(),
-            runtime_config: None,
-            elevated_privileges: false,
-        }
+        Self { server: server.clone(), ..Self::default() }
     }
 }
 

@@ -31,7 +31,6 @@ pub struct SettingFact {
     /// The value, such as `524288`, measured in `unit` if there is one.
     pub value: String,
     /// The unit, such as `8kB`, `MB` or `ms`.
-    #[serde(default)]
     pub unit: Option<String>,
     /// The type: `bool`, `integer`, `real`, `enum` or `string`.
     pub kind: String,
@@ -41,12 +40,9 @@ pub struct SettingFact {
     /// `client` if the probe's own session sets it.
     #[serde(default = "at_default")]
     pub source: String,
-    #[serde(default)]
     pub file: Option<String>,
-    #[serde(default)]
     pub line: Option<u64>,
     /// The built-in default, measured in `unit`, or `None` if the setting is at its default.
-    #[serde(default)]
     pub boot: Option<String>,
     #[serde(default)]
     pub pending_restart: bool,

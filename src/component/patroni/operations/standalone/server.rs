@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use super::SERVER_FUNCTIONS;
 use crate::base::shell::quote;
-use crate::inventory::Host;
 use crate::inventory::product::postgres::existing::is_configurable;
 use crate::report::error::{Failure, Reason};
 use crate::secrets::scram;
@@ -42,10 +41,6 @@ pub(crate) struct StandaloneServer {
     settings: Vec<String>,
 }
 
-fn members(hosts: &[Host]) -> impl Iterator<Item = &str> {
-    hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str())
-}
-
 impl StandaloneServer {
     /// Returns the standalone server on the cluster's members, if there is one.
     pub(crate) async fn find(hosts: &UnlockedHosts, workspace: &Workspace) -> Result<Option<Self>, Failure> {
@@ -53,8 +48,8 @@ impl StandaloneServer {
         let script =
             format!("{SERVER_FUNCTIONS}find_server {port} || exit 0\nquery {sql} && list_extensions");
         let mut found: Option<Self> = None;
-        for host in members(&workspace.hosts) {
-            let output = hosts.run(host, &script, PROBE_TIMEOUT).await?;
+        for host in workspace.names_with_role("patroni") {
+            let output = hosts.run_checked(host, &script, PROBE_TIMEOUT).await?;
             let Some((state, extensions)) = output.split_once('\n') else { continue };
             if let Some(first) = found {
                 let message = format!("both {} and {host} run PostgreSQL: nothing was changed", first.host);
@@ -137,8 +132,8 @@ impl StandaloneServer {
         workspace: &Workspace,
     ) -> Result<(), Failure> {
         let (script, mut fixes) = (self.replica_check_script(), Vec::new());
-        for host in members(&workspace.hosts).filter(|host| *host != self.host) {
-            let output = hosts.run(host, &script, PROBE_TIMEOUT).await?;
+        for host in workspace.names_with_role("patroni").into_iter().filter(|host| *host != self.host) {
+            let output = hosts.run_checked(host, &script, PROBE_TIMEOUT).await?;
             fixes.extend(output.lines().map(|fix| format!("{host}: {fix}")));
         }
         self.refuse_unless_empty(fixes, "the server is still running unchanged")
@@ -213,7 +208,7 @@ impl StandaloneServer {
             "printf %s {} | systemd-run -q --wait --pipe --collect --unit=hacluster-adopt sh",
             quote(&script)
         );
-        hosts.run(&self.host, &unit, TAKE_OVER_TIMEOUT).await.map(drop)
+        hosts.run_checked(&self.host, &unit, TAKE_OVER_TIMEOUT).await.map(drop)
     }
 }
 

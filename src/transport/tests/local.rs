@@ -12,10 +12,10 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::time::timeout;
 
-use super::bootstrap::{self, StdinMode};
-use super::error::TransportError;
-use super::held_process::{HeldProcess, PumpChannels};
-use super::output::{LineCallback, Output, OutputCollector, OutputOverflow, OutputSink};
+use crate::transport::bootstrap::{self, StdinMode};
+use crate::transport::error::TransportError;
+use crate::transport::held_process::{HeldProcess, PumpChannels};
+use crate::transport::output::{LineCallback, Output, OutputCollector, OutputOverflow, OutputSink};
 
 /// The time that a local shell may take to start.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -31,7 +31,7 @@ impl LocalConnection {
         Self { node: node.into() }
     }
 
-    pub(super) async fn run(
+    pub(in crate::transport) async fn run(
         &self,
         script: &str,
         stdin: StdinMode,
@@ -57,7 +57,7 @@ impl LocalConnection {
         }
     }
 
-    pub(super) async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
+    pub(in crate::transport) async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
         let payload = bootstrap::payload(script);
         let child = self.spawn(StdinMode::Lines, payload.len())?;
         let local = self.clone();

@@ -8,12 +8,12 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use super::bootstrap::{READY, StdinMode};
-use super::error::TransportError;
-use super::held_process::{HeldProcess, PumpChannels};
 use super::local::LocalConnection;
-use super::output::{LineCallback, Output, OutputCollector, OutputSink};
-use super::probe;
+use crate::transport::bootstrap::{READY, StdinMode};
+use crate::transport::error::TransportError;
+use crate::transport::held_process::{HeldProcess, PumpChannels};
+use crate::transport::output::{LineCallback, Output, OutputCollector, OutputSink};
+use crate::transport::probe;
 
 type ResponseRule = Box<dyn Fn(&str) -> Option<Output> + Send>;
 /// Maps a long-running script, started with `hold`, to the script to run on the control machine
@@ -140,7 +140,7 @@ impl FakeConnection {
         Ok((output, state.delay))
     }
 
-    pub(super) async fn run(
+    pub(in crate::transport) async fn run(
         &self,
         script: &str,
         stdin: StdinMode,
@@ -169,7 +169,7 @@ impl FakeConnection {
 
     /// Simulates a long-running process that prints the canned standard output and then runs until
     /// its input is closed.
-    pub(super) async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
+    pub(in crate::transport) async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
         let rule = self.state().local_rule.clone();
         if let Some(script) = rule.and_then(|rewrite| rewrite(script)) {
             return LocalConnection::new("fake").hold(&script).await;

@@ -1,0 +1,4 @@
+//! Connections for tests: a scripted host, and a shell on this machine.
+
+pub(crate) mod fake;
+pub(crate) mod local;
