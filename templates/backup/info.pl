@@ -1,20 +1,40 @@
-# Prints the JSON of `pgbackrest info` as lines. It is included between single quotes, so it has none.
+# The only reader of the JSON of `pgbackrest info`. It is included between single quotes, so it has none.
+# With the argument `json`, it prints one object for each stanza. Otherwise it prints these lines:
 #   status CODE MESSAGE
+#   system IDENTIFIER
 #   progress PERCENT
 #   backup LABEL TYPE STOP_TIME FIRST_WAL LAST_WAL DATABASE_ID good|corrupt|damaged
 #   file PATH      a file with page checksum errors, only with --set
 use strict;
 use JSON::PP;
+
+# pgBackRest sets `error` for page checksum errors, and the backup script annotates corrupt backups.
+sub backup {
+    +{  label => $_->{label}, kind => $_->{type}, completed => $_->{timestamp}{stop}, database => $_->{database}{id},
+        first_wal => $_->{archive}{start}, last_wal => $_->{archive}{stop},
+        start_lsn => $_->{lsn}{start}, stop_lsn => $_->{lsn}{stop},
+        size => $_->{info}{size} // 0, stored => $_->{info}{repository}{delta} // 0, references => $_->{reference} // [],
+        is_damaged => $_->{error} ? \1 : \0, is_corrupt => $_->{annotation}{spoiled} ? \1 : \0,
+        damaged_files => $_->{"error-list"} // [], tablespaces => [map { $_->{destination} } @{ $_->{tablespace} // [] }] }
+}
+
 my $stanzas = eval { local $/; JSON::PP->new->loose->decode(<STDIN>) } or exit 1;
 for my $stanza (@$stanzas) {
-    my $message = $stanza->{repo}[0]{status}{message} // $stanza->{status}{message} // "";
-    print "status $stanza->{status}{code} ", substr($message =~ s/[^ -~]+/ /gr, 0, 200), "\n";
-    my $lock = $stanza->{status}{lock}{backup};
-    printf "progress %d\n", 100 * $lock->{"size-cplt"} / $lock->{size} if $lock->{held} && $lock->{size};
-    for (@{ $stanza->{backup} }) {
-        my @wal = map { $_ // "-" } @{ $_->{archive} }{qw(start stop)};
-        my $state = $_->{annotation}{spoiled} ? "corrupt" : $_->{error} ? "damaged" : "good";
-        print "backup $_->{label} $_->{type} $_->{timestamp}{stop} @wal $_->{database}{id} $state\n";
-        print "file $_\n" for @{ $_->{"error-list"} // [] };
+    my ($code, $lock) = ($stanza->{status}{code}, $stanza->{status}{lock}{backup});
+    my $catalog = {
+        state => $code =~ /^[02]$/ ? "readable" : $code =~ /^[13]$/ ? "empty" : "unreadable",
+        message => $stanza->{repo}[0]{status}{message} // $stanza->{status}{message} // "",
+        progress => $lock->{held} ? int(100 * $lock->{"size-cplt"} / ($lock->{size} || 1)) : undef,
+        databases => [map { +{ id => $_->{id}, version => $_->{version}, system_id => "" . $_->{"system-id"} } } @{ $stanza->{db} }],
+        backups => [map { backup } @{ $stanza->{backup} }],
+    };
+    if (@ARGV) { print JSON::PP->new->encode($catalog), "\n"; next }
+    print "status $code ", substr($catalog->{message} =~ s/[^ -~]+/ /gr, 0, 200), "\n";
+    print "system $_->{system_id}\n" for $catalog->{databases}[-1] // ();
+    print "progress $catalog->{progress}\n" if $lock->{held} && $lock->{size};
+    for (@{ $catalog->{backups} }) {
+        my @columns = map { $_ // "-" } @$_{qw(label kind completed first_wal last_wal database)};
+        print "backup @columns ", ${ $_->{is_corrupt} } ? "corrupt" : ${ $_->{is_damaged} } ? "damaged" : "good", "\n";
+        print "file $_\n" for @{ $_->{damaged_files} };
     }
 }

@@ -3,9 +3,7 @@
 //! An agent's modules are sent over SSH with each command, so nothing is installed on the host. This
 //! directory has the modules that all agents share. `connection::host_agent` is the client.
 
-use serde_json::Value;
-
-use crate::base::shell::words;
+use crate::base::shell::{quote, words};
 
 /// Embeds the Python modules `PACKAGE/NAME.py`, relative to the calling file, with their full names.
 macro_rules! python_modules {
@@ -22,10 +20,9 @@ const SHARED_MODULES: &[(&str, &str)] = &[
 ];
 
 /// Returns a command that loads `modules` in order and passes `fields` to `main` of the last module.
-/// `fields` appears in the process list, so it must not contain secrets.
-pub(crate) fn agent_command(modules: &[(&str, &str)], fields: &Value) -> String {
-    let fields = fields.to_string();
+/// `fields` is a shell word with JSON. It appears in the process list, so it must not contain secrets.
+pub(crate) fn agent_command(modules: &[(&str, &str)], fields: &str) -> String {
     // Linux limits a single argument to 128 KiB, so each module is a separate argument.
     let modules = SHARED_MODULES.iter().chain(modules).flat_map(|(name, source)| [*name, *source]);
-    words(["python3", "-IB", "-c", include_str!("loader.py"), &fields].into_iter().chain(modules))
+    format!("python3 -IB -c {} {fields} {}", quote(include_str!("loader.py")), words(modules))
 }

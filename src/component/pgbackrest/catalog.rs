@@ -11,12 +11,13 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::archiver::Archiver;
+use super::info::{BackupInfo, StanzaInfo};
 use super::wal::{Lsn, Segment, SegmentSize};
 
 /// The contents of a stanza, as the recovery agent on a host reports them.
 #[derive(Deserialize)]
 struct Listing {
-    info: Value,
+    info: StanzaInfo,
     runs: Vec<ListedRun>,
     timelines: Vec<ListedTimeline>,
 }
@@ -92,15 +93,13 @@ impl Catalog {
     pub(crate) fn parse(report: Value) -> Result<Self, String> {
         let listing: Listing = serde_json::from_value(report)
             .map_err(|error| format!("unexpected repository listing: {error}"))?;
-        let database = listing.info["db"].as_array().and_then(|all| all.last()).unwrap_or(&Value::Null);
-        let listed = listing.info["backup"].as_array().into_iter().flatten();
-        let listed: Vec<&Value> =
-            listed.filter(|backup| backup["database"]["id"] == database["id"]).collect();
-        let samples: Vec<(Lsn, &str)> = listed.iter().filter_map(|backup| start_of(backup)).collect();
+        let database = listing.info.databases.last().ok_or("the stanza has no database")?;
+        let listed = listing.info.backups.iter().filter(|backup| backup.database == database.id);
+        let samples: Vec<(Lsn, &str)> = listed.clone().filter_map(start_of).collect();
         let mut catalog = Self {
-            version: database["version"].as_str().unwrap_or_default().to_owned(),
-            system_id: database["system-id"].to_string(),
-            backups: listed.into_iter().filter_map(backup_set).collect(),
+            version: database.version.clone(),
+            system_id: database.system_id.clone(),
+            backups: listed.filter_map(backup_set).collect(),
             segment_size: SegmentSize::infer(&samples),
             history_files: BTreeMap::new(),
             forks: BTreeMap::new(),
@@ -253,23 +252,18 @@ impl Catalog {
     }
 }
 
-fn start_of(backup: &Value) -> Option<(Lsn, &str)> {
-    Some((backup["lsn"]["start"].as_str()?.parse().ok()?, backup["archive"]["start"].as_str()?))
+fn start_of(backup: &BackupInfo) -> Option<(Lsn, &str)> {
+    Some((backup.start_lsn.as_ref()?.parse().ok()?, backup.first_wal.as_ref()?))
 }
 
-/// Returns whether a backup in pgBackRest's `info` has page checksum errors or failed verification.
-pub(super) fn is_corrupt(backup: &Value) -> bool {
-    backup["error"] == true || !backup["annotation"]["spoiled"].is_null()
-}
-
-fn backup_set(backup: &Value) -> Option<BackupSet> {
-    let (start, segment) = start_of(backup).filter(|_| !is_corrupt(backup))?;
+fn backup_set(backup: &BackupInfo) -> Option<BackupSet> {
+    let (start, segment) = start_of(backup).filter(|_| backup.is_usable())?;
     Some(BackupSet {
-        label: backup["label"].as_str()?.to_owned(),
+        label: backup.label.clone(),
         timeline: SegmentSize::DEFAULT.parse(segment)?.timeline,
         start,
-        stop: backup["lsn"]["stop"].as_str()?.parse().ok()?,
-        usable_from: Timestamp::from_second(backup["timestamp"]["stop"].as_i64()? + 1).ok()?,
-        size: backup["info"]["size"].as_u64()?,
+        stop: backup.stop_lsn.as_ref()?.parse().ok()?,
+        usable_from: Timestamp::from_second(backup.completed + 1).ok()?,
+        size: backup.size,
     })
 }

@@ -3,6 +3,8 @@
 use serde::Serialize;
 use serde_json::json;
 
+use super::info;
+use crate::base::shell::quote;
 use crate::component::host_agent::{agent_command, python_modules};
 use crate::inventory::{Host, Inventory};
 
@@ -12,6 +14,7 @@ const READER: &[(&str, &str)] = python_modules!("agent": "instance", "archive", 
 const SESSION: &[(&str, &str)] =
     python_modules!("agent": "copies", "server", "patroni", "restore", "session");
 const HEALTH: &[(&str, &str)] = python_modules!("agent": "health");
+const TEMPORARY: &[(&str, &str)] = python_modules!("agent": "copies", "server", "temporary");
 const TIMESCALEDB: &str = "timescaledb";
 
 /// A PostgreSQL instance with backups. The serialized fields match the `Instance` class of the
@@ -85,6 +88,16 @@ impl Instance {
     }
 
     fn agent(&self, modules: &[(&str, &str)]) -> String {
-        agent_command(&[READER, modules].concat(), &json!(self))
+        agent(modules, &quote(&json!(self).to_string()))
     }
+}
+
+/// The template function that returns the agent for a temporary instance. The shell variable `instance` must
+/// hold an [`Instance`] as JSON.
+pub(crate) fn temporary_instance_agent() -> String {
+    agent(TEMPORARY, "\"$instance\"")
+}
+
+fn agent(modules: &[(&str, &str)], fields: &str) -> String {
+    format!("env PARSE_INFO={} {}", quote(info::READER), agent_command(&[READER, modules].concat(), fields))
 }

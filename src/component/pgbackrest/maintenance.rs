@@ -27,7 +27,7 @@ pub(crate) fn start_backup_script(kind: &str) -> String {
 /// Returns a script that waits for the backup, prints its progress line by line, and fails if the
 /// backup fails.
 pub(crate) fn wait_for_backup_script(kind: &str) -> String {
-    let parser = quote(include_str!("../../../templates/backup/info.pl"));
+    let parser = quote(super::info::READER);
     format!(
         "{SKIP_WITHOUT_BACKUPS}unit=pgbackrest-backup@{kind}.service parse_info={parser}\n{}",
         include_str!("ends.sh")

@@ -5,11 +5,11 @@
 //! carries the plan out on a host.
 
 mod archiver;
-mod clone;
 mod maintenance;
 mod catalog;
 mod damage;
 mod drill;
+mod info;
 mod instance;
 pub(crate) mod losses;
 pub(crate) mod operations;
@@ -24,10 +24,9 @@ mod tests;
 mod wal;
 
 pub(crate) use catalog::{Catalog, History};
-pub(crate) use clone::archive_wal_script;
 pub(crate) use damage::{DAMAGE_REMEDY, Damage};
-pub(crate) use drill::{corrupt_backup_script, rows_at_restore_point_script};
-pub(crate) use instance::Instance;
+pub(crate) use drill::{archive_wal_script, corrupt_backup_script, rows_at_restore_point_script};
+pub(crate) use instance::{Instance, temporary_instance_agent};
 pub(crate) use maintenance::{
     MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };

@@ -11,6 +11,13 @@ use super::*;
 
 const SEGMENT: u64 = 16 << 20;
 
+/// Returns what the nodes make of this output of `pgbackrest info`.
+pub(super) fn read_info(output: &str) -> String {
+    let script = format!("printf %s \"$0\" | {}", info::reader_command());
+    let read = std::process::Command::new("sh").args(["-c", &script, output]).output().unwrap();
+    String::from_utf8(read.stdout).unwrap()
+}
+
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
@@ -26,7 +33,7 @@ fn lsn(segment: u64) -> Lsn {
 
 fn backup(label: &str, timeline: u32, segment: u64, stop: i64) -> Value {
     json!({
-        "label": label, "database": { "id": 1 }, "info": { "size": 1000 }, "timestamp": { "stop": stop },
+        "label": label, "type": "full", "database": { "id": 1 }, "info": { "size": 1000 }, "timestamp": { "stop": stop },
         "archive": { "start": name(timeline, segment) },
         "lsn": { "start": Lsn(segment * SEGMENT + 40).to_string(), "stop": Lsn(segment * SEGMENT + 400).to_string() },
     })
@@ -44,8 +51,10 @@ fn listing(backups: &[Value], runs: &[(u32, u64, u64, i64)], timelines: &[Timeli
             forks.iter().map(|(parent, at)| format!("{parent}\t{}\tx\n\n", lsn(*at))).collect();
         json!({ "id": id, "history": history, "began": began })
     };
+    let database = json!({ "id": 1, "version": "17", "system-id": 7_714_128_949_236_802_757_u64 });
+    let info = json!([{ "status": { "code": 0 }, "db": [database], "backup": backups }]);
     json!({
-        "info": { "db": [{ "id": 1, "version": "17", "system-id": 7_714_128_949_236_802_757_u64 }], "backup": backups },
+        "info": serde_json::from_str::<Value>(&read_info(&info.to_string())).unwrap(),
         "runs": runs.iter().map(run).collect::<Vec<_>>(),
         "timelines": timelines.iter().map(timeline).collect::<Vec<_>>(),
     })
@@ -256,7 +265,7 @@ fn status_requires_a_backup_in_the_current_history_and_all_wal_since() {
     assert_eq!(verdict(&catalog, id, 17), Verdict::Restorable("first".to_owned()));
     assert!(fails(verdict(&catalog, id, 19), &name(3, 17)));
     assert!(fails(verdict(&catalog, "7", 17), "hacluster restore latest"));
-    catalog["info"]["backup"][0]["annotation"] = json!({ "spoiled": "yes" });
+    catalog["info"]["backups"][0]["is_corrupt"] = json!(true);
     assert!(fails(verdict(&catalog, id, 17), "no backup belongs to the history of this timeline"));
 }
 

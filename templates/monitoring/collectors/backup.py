@@ -8,14 +8,16 @@ STANZAS is a JSON object with the data directory of each stanza.
 
 import json
 import os
+import subprocess
 from pathlib import Path
 
 from metrics import emit
 
 from hacluster_node import CheckTimeoutError, check, output_of
 
-# The status codes of `pgbackrest info` for a readable stanza, with and without a backup.
-READABLE = (0, 2)
+PARSE_INFO = r"""
+{% include "backup/info.pl" %}
+"""
 # pgBackRest repeats a refused connection for three times this long before it reports the error.
 IO_SECONDS = 5
 
@@ -27,19 +29,18 @@ def emit_stanza(stanza: str) -> None:
     # A repository that accepts the connection but does not respond may only be slow.
     if "ms waiting for read" in output:
         raise CheckTimeoutError(command, IO_SECONDS)
-    (info,) = json.loads(output or "[]") or [None]
-    is_readable = info is not None and info["status"]["code"] in READABLE
-    emit("hacluster_backup_repository_up", is_readable, stanza=stanza)
-    if info is None or not is_readable:
+    parsed = subprocess.run(["perl", "-e", PARSE_INFO, "json"], input=output.encode(), capture_output=True, check=False)
+    catalog = json.loads(parsed.stdout or "{}")
+    emit("hacluster_backup_repository_up", catalog.get("state") == "readable", stanza=stanza)
+    if catalog.get("state") != "readable":
         return
-    # pgBackRest sets `error` for page checksum errors, and the backup script annotates corrupt backups.
-    emit("hacluster_backup_damaged", any(backup.get("error") for backup in info["backup"][-1:]), stanza=stanza)
-    good = [one for one in info["backup"] if not one.get("error") and "spoiled" not in one.get("annotation", {})]
+    backups = catalog["backups"]
+    emit("hacluster_backup_damaged", any(backup["is_damaged"] for backup in backups[-1:]), stanza=stanza)
+    good = [backup for backup in backups if not backup["is_damaged"] and not backup["is_corrupt"]]
     for kind in ("any", "full"):
-        ends = [backup["timestamp"]["stop"] for backup in good if kind in ("any", backup["type"])]
+        ends = [backup["completed"] for backup in good if kind in ("any", backup["kind"])]
         emit("hacluster_backup_last_success_timestamp_seconds", max(ends, default=0), stanza=stanza, type=kind)
-    size = sum(backup["info"]["repository"].get("delta", 0) for backup in info["backup"])
-    emit("hacluster_backup_size_bytes", size, stanza=stanza)
+    emit("hacluster_backup_size_bytes", sum(backup["stored"] for backup in backups), stanza=stanza)
 
 
 if __name__ == "__main__":

@@ -2,5 +2,5 @@
 
 hacluster sends these modules over SSH for each command, so the agent always matches the program
 that drives it and nothing has to be installed first. `session` serves requests; `health` prints
-one report for `status`.
+one report for `status`; `temporary` is embedded in the script of the scheduled restore tests.
 """

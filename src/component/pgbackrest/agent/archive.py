@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import re
 import tempfile
 from collections.abc import Iterator
@@ -39,18 +40,22 @@ class Archive:
         except ValueError:
             raise AgentError("pgBackRest cannot read the repository: check the backup passphrase") from None
 
-    @cached_property
-    def info(self) -> Json:
-        info: Json = self._json("info")[0]
-        # 2 means that the stanza exists and has no backup yet.
-        if info["status"]["code"] not in (0, 2):
-            status = (info.get("repo") or [info])[0]["status"]
-            raise AgentError(f"cannot read the backups of {self.instance.stanza}: {status['message']}")
+    def _read_info(self, *options: str) -> Json:
+        """Returns the stanza as hacluster's reader of `pgbackrest info` describes it."""
+        output = self._pgbackrest("--output=json", "info", *options)
+        info: Json = json.loads(execute(["perl", "-e", os.environ["PARSE_INFO"], "json"], stdin=output).stdout or "{}")
+        if info.get("state") != "readable":
+            cause = info.get("message", "check the backup passphrase")
+            raise AgentError(f"cannot read the backups of {self.instance.stanza}: {cause}")
         return info
 
     @cached_property
+    def info(self) -> Json:
+        return self._read_info()
+
+    @cached_property
     def directory(self) -> str:
-        database = self.info["db"][-1]
+        database = self.info["databases"][-1]
         return f"archive/{self.instance.stanza}/{database['version']}-{database['id']}"
 
     @cached_property
@@ -115,13 +120,12 @@ class Archive:
     def tablespaces(self, label: str) -> list[Path]:
         """Returns the tablespace locations in a backup. Older pgBackRest versions list none."""
         with contextlib.suppress(AgentError):
-            backup = self._json("info", f"--set={label}")[0]["backup"][0]
-            return [Path(tablespace["destination"]) for tablespace in backup.get("tablespace") or []]
+            return [Path(path) for path in self._read_info(f"--set={label}")["backups"][0]["tablespaces"]]
         return []
 
     def damaged_files(self, label: str) -> list[str]:
         """Returns the files in which a backup found page checksum errors, relative to the data directory."""
-        return list(self._json("info", f"--set={label}")[0]["backup"][0].get("error-list", []))
+        return list(self._read_info(f"--set={label}")["backups"][0]["damaged_files"])
 
     @contextlib.contextmanager
     def _fetched(self, segments: list[str]) -> Iterator[list[Path]]:

@@ -38,8 +38,8 @@ def describe_file(instance: Instance, path: str) -> str:
 
 def find_damage(archive: Archive) -> Json | None:
     """Returns the label of the newest backup and its damaged relations, or None if it has none."""
-    backups = archive.info["backup"]
-    if not backups or not backups[-1].get("error"):
+    backups = archive.info["backups"]
+    if not backups or not backups[-1]["is_damaged"]:
         return None
     label = backups[-1]["label"]
     files = archive.damaged_files(label)

@@ -18,13 +18,13 @@ def lsn(text: str) -> int:
 
 def first_needed_log(info: Json, timeline: int, history: str) -> str:
     """Limits the WAL listing to the newest backup, if the current timeline descends from it."""
-    if not info["backup"] or not (newest := info["backup"][-1])["archive"]["start"]:
+    if not info["backups"] or not (newest := info["backups"][-1])["first_wal"]:
         return ""
-    start: str = newest["archive"]["start"]
+    start: str = newest["first_wal"]
     forks = {int(parent): lsn(at) for parent, at in re.findall(r"^(\d+)\s+(\S+)", history, re.MULTILINE)}
     parent = int(start[:8], 16)
-    is_ancestor = parent == timeline or forks.get(parent, 0) >= lsn(newest["lsn"]["stop"])
-    return start[8:16] if is_ancestor and not newest.get("annotation") and not newest.get("error") else ""
+    is_ancestor = parent == timeline or forks.get(parent, 0) >= lsn(newest["stop_lsn"])
+    return start[8:16] if is_ancestor and not newest["is_corrupt"] and not newest["is_damaged"] else ""
 
 
 def report(instance: Instance) -> Json:

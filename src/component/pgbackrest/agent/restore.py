@@ -76,7 +76,7 @@ class Restore:
         for location in locations:
             copy.add_tablespace(location)
         try:
-            self.server.restore_backup(backup["label"], timeline, backup["size"])
+            self.server.restore_backup([f"--set={backup['label']}", f"--target-timeline={timeline}"], backup["size"])
             self.is_overwritten = copy.is_live
         finally:
             # pgBackRest removes pg_control before it changes any other file.
@@ -91,10 +91,7 @@ class Restore:
         return self.server.verify() | {"is_reached": True}
 
     def serve_beside(self, port: int) -> None:
-        server = self._server()
-        server.promote({}, 1)
-        server.shut_down()
-        server.serve_beside(port)
+        self._server().serve_beside(port)
         self.server = None
 
     def stop_service(self) -> int:

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::base::shell::quote;
-use crate::component::pgbackrest::catalog::is_corrupt;
+use crate::component::pgbackrest::info::{StanzaInfo, reader_command};
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
 use crate::transport::Connection;
@@ -51,28 +51,24 @@ struct Repository<'a> {
 impl Repository<'_> {
     /// Returns the label of the newest usable backup, and the files that a recovery from it requires.
     async fn newest_files(&self) -> Result<(String, Vec<String>), Failure> {
-        let (stanza, info) = (self.stanza, self.query::<Value>("info").await?);
-        let backups = info[0]["backup"].as_array();
-        let newest = backups.and_then(|all| all.iter().rfind(|one| !is_corrupt(one))).unwrap_or(&Value::Null);
-        let Some((label, first_wal)) = newest["label"].as_str().zip(newest["archive"]["start"].as_str())
-        else {
-            let status = info[0]["status"]["message"].as_str().filter(|message| *message != "ok");
-            let status = status.unwrap_or("there is no usable backup");
-            return Err(copy_error(status).hint("check the repository with `hacluster backup list`"));
-        };
+        let stanza = self.stanza;
+        let unusable =
+            |cause: String| copy_error(cause).hint("check the repository with `hacluster backup list`");
+        let info: StanzaInfo = self.query(&format!("info | {}", reader_command())).await?;
+        let info = info.readable().map_err(unusable)?;
+        let mut usable = info.backups.iter().rev().filter(|backup| backup.is_usable());
+        let newest = usable.find_map(|backup| Some((backup, backup.first_wal.as_ref()?)));
+        let (newest, first_wal) = newest.ok_or_else(|| unusable("there is no usable backup".to_owned()))?;
         let mut files =
             vec![format!("backup/{stanza}/backup.info"), format!("archive/{stanza}/archive.info")];
-        let references = newest["reference"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        for label in references.chain([label]) {
+        for label in newest.references.iter().chain([&newest.label]) {
             files.extend(self.list(&format!("backup/{stanza}/{label}")).await?);
         }
-        let archives = info[0]["archive"].as_array().into_iter().flatten();
-        let archives = archives.filter(|archive| archive["database"] == newest["database"]);
-        for id in archives.filter_map(|archive| archive["id"].as_str()) {
-            let wal = self.list(&format!("archive/{stanza}/{id}")).await?;
+        for database in info.databases.iter().filter(|database| database.id == newest.database) {
+            let wal = self.list(&format!("archive/{stanza}/{}-{}", database.version, database.id)).await?;
             files.extend(wal.into_iter().filter(|path| is_required_wal(path, first_wal)));
         }
-        Ok((label.to_owned(), files))
+        Ok((newest.label.clone(), files))
     }
 
     async fn list(&self, directory: &str) -> Result<Vec<String>, Failure> {

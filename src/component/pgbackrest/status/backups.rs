@@ -5,7 +5,8 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::component::pgbackrest::catalog::{Catalog, is_corrupt};
+use crate::component::pgbackrest::catalog::Catalog;
+use crate::component::pgbackrest::info::{BackupInfo, StanzaInfo, reader_command};
 use crate::component::pgbackrest::instance::Instance;
 use crate::component::pgbackrest::ranges::{Range, TimelineState, recoverable_ranges};
 use crate::component::pgbackrest::target_time::format_time;
@@ -73,48 +74,36 @@ impl Backups {
     /// TLS server denies any other request.
     pub(crate) fn query(instance: &Instance) -> String {
         format!(
-            "cd / && runuser -u postgres -- timeout {INFO_SECONDS} pgbackrest --stanza={} --io-timeout=5 \
-             --output=json info || {{ status=$?; [ $status = 124 ] || exit $status; echo {TIMED_OUT}; }}",
-            instance.stanza
+            "cd / && info=$(runuser -u postgres -- timeout {INFO_SECONDS} pgbackrest --stanza={} --io-timeout=5 \
+             --output=json info) || {{ status=$?; [ $status = 124 ] || exit $status; echo {TIMED_OUT}; exit 0; }}\n\
+             printf %s \"$info\" | {} || :",
+            instance.stanza,
+            reader_command()
         )
     }
 
-    /// Parses the output of `pgbackrest --output=json info`, which exits successfully even if it
-    /// reports an error.
     pub(crate) fn parse(text: &str, component: Option<&str>) -> Result<Self, String> {
         if text.trim_end().ends_with(TIMED_OUT) {
             return Err(format!("no response within {INFO_SECONDS} s"));
         }
-        let stanzas: Value = serde_json::from_str(text)
+        let info: StanzaInfo = serde_json::from_str(text)
             .map_err(|_| "pgBackRest cannot read the repository: check the passphrase".to_owned())?;
-        Self::from_stanza(&stanzas[0], component.map(str::to_owned))
-    }
-
-    fn from_stanza(stanza: &Value, of: Option<String>) -> Result<Self, String> {
-        match stanza["status"]["code"].as_u64() {
-            // Status 2 means that the repository has no backup yet.
-            Some(0 | 2) => {}
-            Some(1 | 3) => return Err("the repository is empty; `hacluster apply` sets it up".to_owned()),
-            _ => {
-                let message =
-                    stanza["repo"][0]["status"]["message"].as_str().or(stanza["status"]["message"].as_str());
-                let message = message.and_then(|text| text.lines().next());
-                return Err(message.unwrap_or("the repository cannot be read").to_owned());
-            }
-        }
-        let all = stanza["backup"].as_array().map_or(&[][..], Vec::as_slice);
-        let rows = all.iter().filter(|entry| !is_corrupt(entry)).filter_map(parse_backup).collect();
-        let unusable = |entry: &Value| {
-            let defect = if entry["error"] == true { Defect::Damaged } else { Defect::Corrupt };
-            Some(UnusableBackup { backup: parse_backup(entry)?, defect })
+        let StanzaInfo { backups, progress, .. } = info.readable()?;
+        let unusable = |entry: &BackupInfo| {
+            let defect = if entry.is_damaged { Defect::Damaged } else { Defect::Corrupt };
+            UnusableBackup { backup: entry.into(), defect }
         };
-        let unusable = all.iter().filter(|entry| is_corrupt(entry)).filter_map(unusable).collect();
-        let damaged = all.last().filter(|newest| newest["error"] == true);
-        let damaged_label = damaged.and_then(|newest| newest["label"].as_str()).map(str::to_owned);
-        let lock = &stanza["status"]["lock"]["backup"];
-        let percent_done = || Some(lock["size-cplt"].as_u64()? * 100 / lock["size"].as_u64()?.max(1));
-        let running = (lock["held"] == true).then(|| percent_done().unwrap_or_default());
-        Ok(Self { of, rows, unusable, damaged_label, running, ranges: None })
+        Ok(Self {
+            of: component.map(str::to_owned),
+            rows: backups.iter().filter(|entry| entry.is_usable()).map(Backup::from).collect(),
+            unusable: backups.iter().filter(|entry| !entry.is_usable()).map(unusable).collect(),
+            damaged_label: backups
+                .last()
+                .filter(|newest| newest.is_damaged)
+                .map(|newest| newest.label.clone()),
+            running: progress,
+            ranges: None,
+        })
     }
 
     pub(crate) fn add_ranges(&mut self, catalog: &Catalog) {
@@ -192,29 +181,34 @@ impl Backups {
     }
 }
 
-fn parse_backup(entry: &Value) -> Option<Backup> {
-    let completed = Timestamp::from_second(entry["timestamp"]["stop"].as_i64()?).ok()?;
-    Some(Backup {
-        label: entry["label"].as_str()?.to_owned(),
-        kind: entry["type"].as_str()?.to_owned(),
-        end: completed.strftime("%Y-%m-%dT%H:%M:%S+00").to_string(),
-        completed,
-        size: entry["info"]["size"].as_u64()?,
-        kept: entry["info"]["repository"]["delta"].as_u64()?,
-    })
+impl From<&BackupInfo> for Backup {
+    fn from(entry: &BackupInfo) -> Self {
+        let completed = Timestamp::from_second(entry.completed).unwrap_or_default();
+        let end = completed.strftime("%Y-%m-%dT%H:%M:%S+00").to_string();
+        Self {
+            label: entry.label.clone(),
+            kind: entry.kind.clone(),
+            end,
+            completed,
+            size: entry.size,
+            kept: entry.stored,
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::component::pgbackrest::tests::read_info;
 
     /// The output of pgBackRest 2.55, without the unused fields.
-    const INFO: &str = r#"[{"backup":[{"error":false,"info":{"delta":23498752,"repository":{"delta":2831155},"size":23498752},"label":"20261220-093134F","timestamp":{"start":1797759094,"stop":1797759103},"type":"full"}],"name":"cold","repo":[{"key":1,"status":{"code":0,"message":"ok"}}],"status":{"code":0,"message":"ok"}}]"#;
+    const INFO: &str = r#"[{"backup":[{"database":{"id":1},"error":false,"info":{"delta":23498752,"repository":{"delta":2831155},"size":23498752},"label":"20261220-093134F","timestamp":{"start":1797759094,"stop":1797759103},"type":"full"}],"name":"cold","repo":[{"key":1,"status":{"code":0,"message":"ok"}}],"status":{"code":0,"message":"ok"}}]"#;
 
     #[test]
     fn backups_are_listed_with_a_time_that_restore_accepts() {
         let empty = r#"[{"backup":[],"name":"cold-timescaledb","status":{"code":2}}]"#;
-        let text = |info, component| Backups::parse(info, component).unwrap().text(&TimeZone::UTC);
+        let text =
+            |info, component| Backups::parse(&read_info(info), component).unwrap().text(&TimeZone::UTC);
         insta::assert_snapshot!(text(INFO, None) + &text(empty, Some("timescaledb")), @"
         COMPLETED                  TYPE  DB SIZE   REPO SIZE  LABEL
         2026-12-20T09:31:43+00:00  full  22.4 MiB  2.6 MiB    20261220-093134F
@@ -222,13 +216,14 @@ mod tests {
         timescaledb
         There is no backup yet.
         ");
-        let none = Backups { running: Some(40), ..Backups::parse(empty, None).unwrap() };
+        let none = Backups { running: Some(40), ..Backups::parse(&read_info(empty), None).unwrap() };
         assert_eq!(none.text(&TimeZone::UTC), "A backup is running: 40 %.\nThere is no backup yet.\n");
     }
 
     #[test]
     fn unusable_backups_are_listed_separately() {
-        let parse = |fields| Backups::parse(&INFO.replace(r#""error":false"#, fields), None).unwrap();
+        let parse =
+            |fields| Backups::parse(&read_info(&INFO.replace(r#""error":false"#, fields)), None).unwrap();
         let corrupt = parse(r#""annotation":{"spoiled":"yes"},"error":false"#);
         assert_eq!(corrupt.json()["unusable"][0]["defect"], "corrupt");
         assert_eq!((corrupt.rows, corrupt.damaged_label), (vec![], None));
@@ -246,14 +241,14 @@ mod tests {
 
     #[test]
     fn an_unreadable_repository_reports_the_cause() {
-        let with_status = |status| INFO.replace(r#""code":0,"message":"ok""#, status);
+        let with_status = |status| read_info(&INFO.replace(r#""code":0,"message":"ok""#, status));
         let cases = [
             (
                 with_status(r#""code":99,"message":"[HostConnectError] refused""#),
                 "[HostConnectError] refused",
             ),
             (with_status(r#""code":1"#), "the repository is empty; `hacluster apply` sets it up"),
-            ("\u{1}".to_owned(), "pgBackRest cannot read the repository: check the passphrase"),
+            (read_info("\u{1}"), "pgBackRest cannot read the repository: check the passphrase"),
             ("terminated on signal\ntimed out\n".to_owned(), "no response within 9 s"),
         ];
         for (text, error) in cases {

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::responses::{ImportOutcome, ImportStatus};
 use super::worker_log::{LOG_COMMAND, last_worker_error};
+use crate::base::shell::quote;
 use crate::component::host_agent::{agent_command, python_modules};
 use crate::exec::{Operation, OperationOutcome, Provenance, listen_for_stop_signals, wait_for_signals};
 use crate::facts::Needs;
@@ -147,7 +148,7 @@ async fn start_agent(
         json!({ "port": postgres["port"], "version": postgres["version"], "data": postgres["data"] });
     let script = format!(
         "cd / && exec setpriv --reuid=postgres --regid=postgres --init-groups --reset-env {}",
-        agent_command(MODULES, &fields)
+        agent_command(MODULES, &quote(&fields.to_string()))
     );
     HostAgent::start("import agent", host, links.get(host).ok_or_else(unreachable)?, &script).await
 }
