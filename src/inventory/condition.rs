@@ -1,9 +1,12 @@
 //! Template expressions that playbooks evaluate against the inventory's tables.
 
+use std::sync::LazyLock;
+
 use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error, ErrorKind, UndefinedBehavior, context};
 use serde_json::Value as Json;
 
+use super::value::parsers;
 use super::value::size::mebibytes;
 
 /// The evaluation budget of one expression. Templates have a much larger budget.
@@ -15,7 +18,7 @@ pub(super) struct Condition(String);
 impl Condition {
     /// Returns an error if `text` is not a valid expression.
     pub(super) fn new(text: &str) -> Result<Self, String> {
-        environment().compile_expression(text).map_err(|error| error_message(&error))?;
+        ENVIRONMENT.compile_expression(text).map_err(|error| error_message(&error))?;
         Ok(Self(text.to_owned()))
     }
 
@@ -32,8 +35,7 @@ impl Condition {
     }
 
     fn evaluate(&self, tables: &Tables, it: &Json) -> Result<Value, String> {
-        let environment = environment();
-        let expression = environment.compile_expression(&self.0).map_err(|error| error_message(&error))?;
+        let expression = ENVIRONMENT.compile_expression(&self.0).map_err(|error| error_message(&error))?;
         let context = context! { it => Value::from(Serde(it)), ..tables.0.clone() };
         let answer = expression.eval(context).map_err(|error| error_message(&error))?;
         if answer.is_undefined() {
@@ -53,7 +55,7 @@ impl Tables {
     }
 }
 
-fn environment() -> Environment<'static> {
+static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_fuel(Some(FUEL));
@@ -61,8 +63,9 @@ fn environment() -> Environment<'static> {
         mebibytes(&size)
             .ok_or_else(|| Error::new(ErrorKind::InvalidOperation, format!("{size:?} is not a size")))
     });
+    parsers::register(&mut environment);
     environment
-}
+});
 
 fn error_message(error: &Error) -> String {
     error.detail().map_or_else(|| error.kind().to_string(), |detail| format!("{}: {detail}", error.kind()))

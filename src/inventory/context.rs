@@ -97,9 +97,17 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "quorum": votes.quorum(),
         "vote_margin": votes.margin(),
     });
+    computed["restore_test_node"] = json!(restore_test_node(tables, hosts));
     add_database_objects(tables, &mut computed);
     add_applications(tables, hosts, &mut computed);
     computed
+}
+
+/// Returns the last member that is not the backup host, or else the backup host.
+fn restore_test_node<'t>(tables: &'t Tables, hosts: &'t [Host]) -> Option<&'t str> {
+    let backup_host = tables.setting("backup.host").and_then(Value::as_str);
+    let members = hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str());
+    members.rev().find(|name| Some(*name) != backup_host).or(backup_host)
 }
 
 /// Adds the applications and their jobs, and the routes of the edge.

@@ -10,6 +10,7 @@ pub(crate) mod dns_name;
 pub(crate) mod invalid;
 pub(crate) mod major;
 pub(crate) mod mismatch;
+pub(crate) mod parsers;
 pub(crate) mod path;
 pub(crate) mod schedule;
 pub(crate) mod service_names;

@@ -64,18 +64,24 @@ pub(crate) fn image(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_./:@[]".contains(c), "letters, digits and - _ . / : @ [ ]")
 }
 
-/// Checks a Kubernetes quantity, such as `50m`, `1.5Gi` or `1e9`.
-pub(crate) fn quantity(text: &str) -> Result<(), InvalidValue> {
-    const SUFFIXES: [&str; 16] =
-        ["", "n", "u", "m", "k", "M", "G", "T", "P", "E", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
+/// Returns the number that a Kubernetes quantity such as `50m`, `1.5Gi` or `1e9` stands for.
+pub(crate) fn parse_quantity(text: &str) -> Option<f64> {
     let unsigned = text.trim_matches(' ').trim_start_matches('+');
     let end = unsigned.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(unsigned.len());
     let (number, suffix) = unsigned.split_at(end);
-    let is_exponent = suffix.strip_prefix(['e', 'E']).is_some_and(|power| power.parse::<i32>().is_ok());
-    if number.parse::<f64>().is_ok() && (SUFFIXES.contains(&suffix) || is_exponent) {
-        return Ok(());
-    }
-    Err(invalid(text, "a Kubernetes quantity", if suffix.contains(['b', 'B']) { "256Mi" } else { "1" }))
+    let decimal = (-3..)
+        .zip(["n", "u", "m", "", "k", "M", "G", "T", "P", "E"])
+        .map(|(n, name)| (name, 1e3_f64.powi(n)));
+    let binary = (1..).zip(["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]).map(|(n, name)| (name, 1024_f64.powi(n)));
+    let unit = decimal.chain(binary).find(|(name, _)| *name == suffix).map(|(_, factor)| factor);
+    let exponent = || Some(10_f64.powi(suffix.strip_prefix(['e', 'E'])?.parse().ok()?));
+    Some(number.parse::<f64>().ok()? * unit.or_else(exponent)?)
+}
+
+pub(crate) fn quantity(text: &str) -> Result<(), InvalidValue> {
+    let is_size = text.contains(['b', 'B']);
+    let example = if is_size { "256Mi" } else { "1" };
+    parse_quantity(text).map(drop).ok_or_else(|| invalid(text, "a Kubernetes quantity", example))
 }
 
 /// Checks the name of a DNS record, which unlike a host name may contain `_` and `*`.

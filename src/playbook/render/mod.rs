@@ -31,6 +31,7 @@ use templates::Templates;
 use crate::base::problem::{Problem, Problems};
 use crate::base::registry::Registry;
 use crate::base::span::{Source, SourceLocation};
+use crate::inventory::value::parsers;
 use crate::secrets::{CA_SECRET_NAME, Secrets};
 
 /// Adds the template functions and filters of the components.
@@ -73,6 +74,7 @@ impl Renderer {
         let secrets_missing = Arc::new(AtomicBool::new(false));
         let mut env = environment();
         filters::register(&mut env, secrets.as_ref());
+        parsers::register(&mut env);
         COMPONENT_FUNCTIONS(&mut env);
         let flag = Arc::clone(&secrets_missing);
         let by_name = secrets.clone();
