@@ -39,11 +39,13 @@ pub fn probe_body(needs: &Needs, nonce: &str) -> String {
 /// Returns the probe sections that query no service and that the Perl program does not cover.
 fn fast_sections(needs: &Needs, nonce: &str) -> String {
     let mut probe = SectionBuilder { text: String::new(), nonce };
-    // If a file is not a private key, openssl prints nothing, and the hash of that empty output matches no
-    // certificate.
+    // For a file that is not a private key, the output is empty, and its hash matches no certificate.
+    if !needs.public_keys.is_empty() {
+        let _ = writeln!(probe.text, "export HAC_PUBLIC_KEY={}", quote(include_str!("public_key.pl")));
+    }
     probe.add_items("public_keys", &needs.public_keys, |path| {
-        let key = format!("openssl pkey -passin pass: -in {} -pubout -outform DER | sha256sum", quote(path));
-        let hash = commands::with_timeout(&key);
+        let hash =
+            commands::with_timeout(&format!("perl -e \"$HAC_PUBLIC_KEY\" -- {} | sha256sum", quote(path)));
         format!(
             "[ -e {0} ] || exit {NOT_FOUND_STATUS}; [ -f {0} ] && command -v openssl >/dev/null && {hash}",
             quote(path)

@@ -17,7 +17,6 @@ import os
 import re
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -293,6 +292,8 @@ class App:
 
     def pull(self, image: str) -> None:
         login = json.load(sys.stdin)
+        import tempfile
+
         with tempfile.TemporaryDirectory(dir="/run") as directory:
             if login:
                 token = base64.b64encode(f"{login['username']}:{login['password']}".encode()).decode()

@@ -8,18 +8,15 @@ from __future__ import annotations
 import fcntl
 import json
 import os
-import shutil
-import socket
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-# These modules are slow to load, and most checks of a plan do not need them.
+# Functions import the modules that are slow to load, because most checks of a plan do not need them.
 if TYPE_CHECKING:
     import ssl
     from http.client import HTTPResponse
@@ -107,6 +104,9 @@ def sync_directory(path: Path) -> None:
 
 def write_durably(path: Path, text: str, mode: int = 0o600, group: str | None = None) -> None:
     """Replaces a file atomically. Traefik ignores the temporary file, because its name has no extension."""
+    import shutil
+    import tempfile
+
     path.parent.mkdir(parents=True, exist_ok=True)
     descriptor, temporary = tempfile.mkstemp(dir=path.parent)
     try:
@@ -132,12 +132,16 @@ def file_lock(path: Path) -> Iterator[None]:
 
 
 def accepts_connections(address: str, port: int) -> bool:
+    import socket
+
     with suppress(OSError), socket.create_connection((address, port), timeout=3):
         return True
     return False
 
 
 def send_haproxy_command(admin_socket: str, command: str, timeout: float) -> str:
+    import socket
+
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(timeout)
         connection.connect(admin_socket)

@@ -80,3 +80,30 @@ fn a_program_that_times_out_makes_its_fact_unreadable() {
     assert!(matches!(facts.change_times["/etc/passwd"], Fact::Unreadable(_)), "{:?}", facts.change_times);
     assert!(matches!(facts.public_keys["/etc/passwd"], Fact::Unreadable(_)), "{:?}", facts.public_keys);
 }
+
+#[test]
+fn the_public_key_is_the_one_that_openssl_derives() {
+    let directory = tempfile::tempdir().unwrap();
+    let shell = |script: &str| {
+        let output =
+            std::process::Command::new("sh").args(["-ec", script]).current_dir(&directory).output().unwrap();
+        assert!(output.status.success(), "{script}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    // Only the first key has hacluster's format, which must be read without openssl.
+    for (algorithm, patches) in [
+        ("EC -pkeyopt ec_paramgen_curve:P-256", &[("openssl pkey", "false")][..]),
+        ("EC -pkeyopt ec_paramgen_curve:P-384", &[]),
+        ("ED25519", &[]),
+    ] {
+        let hash = shell(&format!(
+            "openssl genpkey -algorithm {algorithm} -out key; openssl pkey -in key -pubout -outform DER | sha256sum"
+        ));
+        let path = directory.path().join("key").to_str().unwrap().to_owned();
+        let needs = Needs { public_keys: [path.clone()].into(), ..Needs::default() };
+        assert_eq!(
+            run_patched_probe(&needs, patches).public_keys[&path],
+            Fact::Present(hash[..64].to_owned())
+        );
+    }
+}

@@ -131,3 +131,27 @@ fn the_kubernetes_api_has_its_own_vip() {
     }
     "#);
 }
+
+#[test]
+fn only_a_settled_replica_saves_its_queries() {
+    let script = Cluster::lab().file_text("node1/file:/usr/local/libexec/hacluster/pg-primary");
+    let script =
+        script.replace("/usr/bin/curl", "true").replace("/proc/uptime", "uptime").replace("/run/", "./");
+    // Patroni reports a primary in every case. The check starts at second 100, and ends at second `end`.
+    for (record, end, argument, holds_vip) in [
+        ("1000 on_start replica", 101, "soon", false),
+        ("1000 on_start replica", 105, "soon", true),
+        ("1000 on_start replica", 101, "", true),
+        ("1000 on_role_change primary", 101, "soon", true),
+        ("", 101, "soon", true),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let setup = format!(
+            "mkdir postgresql; printf '%s\\n' '{record}' >postgresql/.role-changed; echo 100.00 0 >uptime\n\
+             sleep() {{ echo {end}.00 0 >uptime; }}\n"
+        );
+        let mut check = std::process::Command::new("sh");
+        let status = check.args(["-c", &(setup + &script), "sh", argument]).current_dir(&directory).status();
+        assert_eq!(status.unwrap().success(), holds_vip, "{record:?} {end} {argument:?}");
+    }
+}
