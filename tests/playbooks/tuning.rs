@@ -74,9 +74,12 @@ fn a_kernel_update_that_shifts_the_memory_changes_nothing() {
 
 #[test]
 fn the_disk_of_the_data_directory_sets_wal_size_and_costs() {
-    for (data, expected) in [("/data/pg", ["2048MB", "1.1"]), ("/srv/pg", ["4096MB", "4"])] {
+    for (data, expected) in [("/data/pg", ["2048MB", "1.1", "0.05"]), ("/srv/pg", ["4096MB", "4", "0.1"])] {
         let (_, member) = parameters(&cluster(&format!("{TUNED}data = \"{data}\"")), hardware(8192, 2));
-        assert_eq!([&member["max_wal_size"], &member["random_page_cost"]], expected);
+        assert_eq!(
+            ["max_wal_size", "random_page_cost", "parallel_tuple_cost"].map(|name| &member[name]),
+            expected
+        );
     }
 }
 

@@ -12,12 +12,12 @@ def with_range: "\(median | round) (\(min | round) to \(max | round))";
 | map({name: .[0][0], columns: map(.[1:] | map(tonumber)) | transpose})
 | map(.speeds = (.columns | map(median) | [.[0], .[1], 1 / .[2], 1 / .[3]]))
 | INDEX(.name) as $by_name
-| (map(.speeds) | transpose | map(max)) as $best
 | "median (range) of \(.[0].columns[0] | length) rounds",
   (["Settings", "Read-write, tps", "Read-only, tps", "Sort, ms", "Index, ms", "Temporary files, MB",
-    "Forced checkpoints", "Geometric mean of speeds"] | row, (map("---") | row)),
-  ($by_name["default", "hacluster", "pigsty", "autobase"]
-    | [.name, (.columns[:4][] | with_range), (.columns[4] | median / 1e6 | round), (.columns[5] | add),
+    "Geometric mean of speeds"] | row, (map("---") | row)),
+  ($by_name["default", "hacluster", "pigsty", "autobase"] // empty
+    | [.name, (.columns[:4][] | with_range), (.columns[4] | median / 1e6 | round),
        ((.speeds | geometric_mean) / ($by_name.default.speeds | geometric_mean) | two_decimals)]
     | row),
-  (["hacluster's speed relative to the best", (range(4) | $by_name.hacluster.speeds[.] / $best[.] | two_decimals), "", "", ""] | row)
+  (["hacluster's speed relative to the defaults",
+    (range(4) | $by_name.hacluster.speeds[.] / $by_name.default.speeds[.] | two_decimals), "", ""] | row)

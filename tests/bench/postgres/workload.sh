@@ -11,36 +11,42 @@ start() { pg_ctl -s -l "$PGDATA.log" start || { tail "$PGDATA.log" >&2; return 1
 create() {
     initdb --data-checksums -A peer >/dev/null
     start
-    pgbench -qi -s "$1"
-    sql -c 'create extension pg_prewarm'
+    # Free space in each page keeps the updates from growing the table between runs.
+    pgbench -qi -s "$1" --fillfactor=90
+    sql -c 'create extension pg_prewarm' -c 'create table numbers as select generate_series(1, 4000000) as number' \
+        -c 'vacuum analyze numbers'
     pg_ctl -s -t 300 stop
 }
 
-# throughput SECONDS OPTION...: prints the transactions per second. The first second is not counted,
-# because new connections spend it on mapping the shared buffers.
+# throughput SECONDS OPTION...: prints the transactions per second. The time includes a final checkpoint, so
+# that a run also pays for the writes that it postpones.
 throughput() {
-    pgbench -n -M prepared -c 8 -j 2 -P 1 -T $(($1 + 1)) "${@:2}" 2>&1 |
-        awk '/^progress:/ && seen++ { sum += $4 } END { print sum / (seen - 1) }'
+    local began=$EPOCHREALTIME count
+    count=$(pgbench -n -M prepared -c 8 -j 2 -T "$@" | awk '/actually processed/ { print $NF }')
+    sql -c checkpoint
+    awk "BEGIN { print $count / ($EPOCHREALTIME - $began) }"
 }
 
-milliseconds() { sql -c '\timing on' -c "$1" | awk '/^Time:/ { print $2 }'; }
+# milliseconds STATEMENT: prints the mean time of two runs.
+milliseconds() {
+    local run=(-c begin -c '\timing on' -c "$1" -c '\timing off' -c rollback)
+    sql "${run[@]}" "${run[@]}" | awk '/^Time:/ { sum += $2 } END { print sum / 2 }'
+}
 
 # measure SECONDS: starts the server with the settings on standard input, and prints the read-write and
-# read-only throughput, the times of the sort and the index build, temporary bytes and forced checkpoints.
+# read-only throughput, the times of the sort and the index build, and the temporary bytes.
 measure() {
     local reads writes sort index counters
     cat >"$PGDATA/postgresql.auto.conf"
     start
-    sql -c "select pg_prewarm('pgbench_accounts'), pg_prewarm('pgbench_accounts_pkey')" \
-        -c "select pg_stat_reset(), pg_stat_reset_shared('checkpointer')" >/dev/null
-    reads=$(throughput "$1" -S)
-    sort=$(milliseconds 'select count(*) from (select aid from pgbench_accounts order by hashint4(aid) offset 0) sorted')
-    index=$(milliseconds 'create index scattered on pgbench_accounts (hashint4(aid))')
-    sql -c 'drop index scattered'
+    sql -c "select pg_stat_reset(), pg_prewarm('numbers', 'read')" >/dev/null
+    sort=$(milliseconds 'select count(*) from (select number from numbers order by hashint4(number) offset 0) sorted')
+    index=$(milliseconds 'create index scattered on numbers (hashint4(number))')
+    throughput 4 -S >/dev/null
+    reads=$(throughput 8 -S)
     writes=$(throughput "$1")
-    counters=$(sql -c "select temp_bytes, num_requested from pg_stat_database, pg_stat_checkpointer where datname = 'postgres'")
-    # The next configuration must not pay for cleaning up after this one.
-    sql -c 'set vacuum_cost_delay = 0' -c 'truncate pgbench_history' -c 'vacuum pgbench_accounts, pgbench_branches, pgbench_tellers'
+    counters=$(sql -c "select temp_bytes from pg_stat_database where datname = 'postgres'")
+    sql -c 'truncate pgbench_history' -c 'vacuum pgbench_branches, pgbench_tellers'
     pg_ctl -s -t 300 stop
     echo "$writes $reads $sort $index $counters"
 }

@@ -64,13 +64,15 @@ impl Formulas {
     }
 
     fn disk_costs(&self) -> Vec<(String, Derived)> {
-        let (page_cost, concurrency, vacuum_limit, reason) = if self.disk.rotational {
-            ("4", 2, 200, "spinning disk")
+        let (page_cost, tuple_cost, concurrency, vacuum_limit, reason) = if self.disk.rotational {
+            ("4", "0.1", 2, 200, "spinning disk")
         } else {
-            ("1.1", 200, 1000, "SSD, or a disk of unknown type")
+            ("1.1", "0.05", 200, 1000, "SSD, or a disk of unknown type")
         };
         vec![
             derived("random_page_cost", page_cost, reason),
+            // With cheap random pages and the default tuple cost, the planner runs large sorts in one process.
+            derived("parallel_tuple_cost", tuple_cost, reason),
             derived("effective_io_concurrency", concurrency, reason),
             derived("autovacuum_vacuum_cost_limit", vacuum_limit, reason),
         ]
