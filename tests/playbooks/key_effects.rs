@@ -8,6 +8,7 @@ use hacluster::inventory::{self, Catalog, Host};
 use hacluster::playbook::expand::Resource;
 use hacluster::playbook::resource::Kind;
 use hacluster::secrets::Secrets;
+use hacluster::secrets::redact::SecretMask;
 use toml::{Table, Value};
 
 use super::{Cluster, NOW, example_inventory};
@@ -147,16 +148,16 @@ impl RenderedEffects {
         cluster.inventory.hosts().iter().map(describe).collect()
     }
 
-    fn describe_resource(cluster: &Cluster, resource: &Resource) -> String {
+    fn describe_resource(cluster: &Cluster, mask: &SecretMask, resource: &Resource) -> String {
         let kind = match &resource.kind {
             // Resolving a certificate generates a new key each time.
             Kind::Certificate(_) => resource.kind.clone(),
             _ => cluster.resolve(resource, &cluster.facts(&resource.hosts[0])),
         };
         let text = if let Kind::File(file) = &kind {
-            file.text.as_ref().map(|text| cluster.secrets.mask().redact(text.expose()))
+            file.text.as_ref().map(|text| mask.redact(text.expose()))
         } else if let Kind::Command(command) = &kind {
-            command.stdin.as_ref().map(|text| cluster.secrets.mask().redact(text.expose()))
+            command.stdin.as_ref().map(|text| mask.redact(text.expose()))
         } else {
             None
         };
@@ -164,21 +165,23 @@ impl RenderedEffects {
     }
 
     fn from_cluster(cluster: &Cluster) -> Self {
+        let mask = cluster.secrets.mask();
         let resources = cluster.resources.iter();
-        let all =
-            resources.map(|resource| (resource.id.to_string(), Self::describe_resource(cluster, resource)));
+        let all = resources
+            .map(|resource| (resource.id.to_string(), Self::describe_resource(cluster, &mask, resource)));
         Self(all.chain([(String::new(), Self::describe_hosts(cluster))]).collect())
     }
 
     /// Returns whether `cluster` has different effects. The resources of the playbook for `table`
     /// are compared first, because rendering all resources takes a second.
     fn differs_from(&self, cluster: &Cluster, table: &str) -> bool {
+        let mask = cluster.secrets.mask();
         let (near, far): (Vec<_>, Vec<_>) =
             cluster.resources.iter().partition(|resource| table.starts_with(&*resource.playbook));
         let differs = |resource: &&Resource| {
             self.0
                 .get(&*resource.id)
-                .is_none_or(|before| *before != Self::describe_resource(cluster, resource))
+                .is_none_or(|before| *before != Self::describe_resource(cluster, &mask, resource))
         };
         self.0.len() != cluster.resources.len() + 1
             || self.0[""] != Self::describe_hosts(cluster)

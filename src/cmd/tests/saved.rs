@@ -6,12 +6,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use super::{TestProject, converged_sections, fake_host_with, fake_probers, quiet_ui};
+use crate::base::span::line_indices;
 use crate::cmd::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, take_snapshot};
 use crate::cmd::pipeline::{ownership, saved};
 use crate::plan::{PlanPermissions, Selection};
 use crate::report::error::{Failure, Reason};
 use crate::secrets::Secrets;
-use crate::transport::fake::FakeConnection;
+use crate::transport::tests::fake::FakeConnection;
 use crate::workspace::Workspace;
 use crate::workspace::options::SelectArgs;
 
@@ -177,8 +178,9 @@ async fn modified_plan_file_is_rejected() {
         fs::write(case.path(), text).unwrap();
         saved::read_plan(&case.path()).and_then(|saved| saved::check_inputs_unchanged(&workspace, &saved))
     };
-    // Only every 17th byte of the plan file is tested, because testing all bytes would take a minute.
-    for at in (0..right.len()).step_by(17) {
+    // Each line holds one value. The flipped byte moves from line to line.
+    for (number, (start, line)) in line_indices(str::from_utf8(&right).unwrap()).enumerate() {
+        let at = start + number * 17 % line.len().max(1);
         let mut wrong = right.clone();
         wrong[at] ^= 1;
         assert!(check(&wrong).is_err(), "byte {at} of {}", String::from_utf8_lossy(&right));

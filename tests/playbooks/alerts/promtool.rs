@@ -61,7 +61,12 @@ fn run(rules: &str, input: &Input, mut test: Value) -> Option<String> {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("rules.yml"), rules).unwrap();
     fs::write(dir.path().join("test.yml"), file.to_string()).unwrap();
-    let output = Command::new("promtool").args(["test", "rules", "test.yml"]).current_dir(&dir).output();
+    // Garbage collection would take a quarter of the CPU time.
+    let output = Command::new("promtool")
+        .env("GOGC", "1000")
+        .args(["test", "rules", "test.yml"])
+        .current_dir(&dir)
+        .output();
     let output =
         output.unwrap_or_else(|error| panic!("cannot run promtool, which tests/all installs: {error}"));
     (!output.status.success())
