@@ -4,6 +4,7 @@
 
 mod aliases;
 mod alone;
+mod app_builds;
 mod architecture;
 mod cases;
 mod cli;

@@ -6,6 +6,7 @@
 //! servers.
 
 mod alerts;
+mod applications;
 mod backup;
 mod certificate_names;
 mod collectors;

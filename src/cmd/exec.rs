@@ -1,5 +1,6 @@
 //! The `exec` command, which runs a shell command on the selected hosts in parallel.
 
+use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use clap::Args;
@@ -9,8 +10,7 @@ use serde_json::json;
 use crate::base::duration::SECONDS;
 use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
-use crate::inventory::Host;
-use crate::inventory::product::app::DockerApp;
+use crate::component::app::operations::{Application, Streams};
 use crate::plan::{Selection, Selector};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
@@ -31,7 +31,8 @@ pub(crate) struct ExecArgs {
     pub(crate) on: Vec<String>,
     /// Run the command in this application's container.
     ///
-    /// Without --on, the command runs once, on the first reachable node of the application.
+    /// Without --on, the command runs once, on the first reachable node of the application. For standard
+    /// input or a terminal, use `app exec`.
     #[arg(long, value_name = "APP")]
     pub(crate) app: Option<String>,
     /// Time out after this long on each node, such as 30s or 5m.
@@ -67,6 +68,12 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
         };
         Ok::<_, Failure>(join_all(names.iter().map(run)).await)
     });
+    if has_unread_input() {
+        let other = args.app.as_ref().map_or_else(|| "ssh NODE".to_owned(), |app| format!("app exec {app}"));
+        ui.note(&format!(
+            "warning: `exec` does not pass standard input to the command; `hacluster {other}` does"
+        ));
+    }
     let mut exit = Exit::Clean;
     for (name, output) in names.iter().zip(results??) {
         exit = exit.max(print_result(ui, name, &output, names.len() == 1)?);
@@ -79,38 +86,21 @@ fn hosts_and_script<'w>(
     workspace: &'w Workspace,
     args: &ExecArgs,
 ) -> Result<(Vec<&'w str>, String), Failure> {
-    let hosts = |can_run: &dyn Fn(&Host) -> bool| {
-        workspace.hosts.iter().filter(|host| can_run(host)).map(|host| host.name.as_str()).collect()
-    };
     let command = match (&args.command[..], &args.app) {
         ([text], None) => text.clone(),
         ([text], Some(_)) => words(["sh", "-c", text]),
         (several, _) => words(several.iter().map(String::as_str)),
     };
-    let Some(name) = &args.app else { return Ok((hosts(&|_| true), command)) };
-    let known: Vec<&str> =
-        workspace.inventory.enabled_tables("app").iter().map(|app| app.text("name")).collect();
-    if !known.contains(&name.as_str()) {
-        let failure = Failure::new(Reason::Usage, format!("the inventory has no application {name:?}"));
-        return Err(if known.is_empty() {
-            failure
-        } else {
-            failure.hint(format!("choose from {}", known.join(", ")))
-        });
-    }
-    Ok(match DockerApp::all(&workspace.inventory).iter().find(|app| app.name() == name) {
-        Some(app) if app.is_on_nomad => {
-            let exec =
-                format!("/usr/local/sbin/nomad alloc exec -i=false -t=false -job app-{name} {command}");
-            (hosts(&|host| host.has("nomad")), exec)
-        }
-        Some(app) => {
-            (hosts(&|host| app.runs_on(host)), format!("/usr/local/sbin/hacluster-app exec {name} {command}"))
-        }
-        None => {
-            (hosts(&|host| host.has("k3s")), format!("kubectl -n {name} exec deployment/{name} -- {command}"))
-        }
-    })
+    let Some(name) = &args.app else { return Ok((workspace.host_names(), command)) };
+    let app = Application::find(workspace, name)?;
+    let script = app.exec_command(Streams::None, &command);
+    Ok((app.nodes, script))
+}
+
+/// Returns whether standard input is a file or a pipe that holds data.
+fn has_unread_input() -> bool {
+    let stdin = std::io::stdin();
+    !stdin.is_terminal() && rustix::io::ioctl_fionread(&stdin).is_ok_and(|bytes| bytes > 0)
 }
 
 /// Prints one host's result and returns its exit status. With several hosts, each line is prefixed

@@ -6,6 +6,7 @@
 
 mod adopt;
 mod alerts;
+mod app;
 mod apply;
 mod backup;
 mod bundle;
@@ -154,7 +155,8 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Ssh(args) => ssh::run(ui, globals, args),
         Command::Psql(args) => psql::run(ui, globals, args),
         Command::Alerts(args) => alerts::run(ui, globals, args),
-        Command::Logs(args) => logs::run(ui, globals, args),
+        Command::Logs(args) => logs::run(ui, globals, &args.components, &args.options),
+        Command::App(command) => app::run(ui, globals, command),
         Command::Patch(args) => patch::run(ui, globals, args),
         Command::Upgrade(args) => upgrade::run(ui, globals, args),
         Command::Output(args) => output::run(ui, globals, args),

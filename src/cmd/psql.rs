@@ -5,7 +5,7 @@ use clap::Args;
 use super::ssh;
 use crate::base::shell::words;
 use crate::component::pgbackrest::Instance;
-use crate::inventory::{Host, Sudo};
+use crate::inventory::Host;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::options::Globals;
@@ -47,17 +47,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PsqlArgs) -> Result<Exit, F
         let failure = Failure::new(Reason::Usage, format!("{name} does not run {}", instance.title()));
         return Err(failure.hint(format!("choose one of: {}", names.join(", "))));
     };
-    let target = ssh::target_of(&workspace, &host.name)?;
-    // A terminal would add carriage returns to redirected output, and mix errors into it.
-    let terminal = if ui.is_interactive() { "-t" } else { "-T" };
-    // sudo prompts for the password itself, because the session's input belongs to the user.
-    let sudo = match (&*target.user, workspace.inventory.ssh.sudo) {
-        ("root", _) => "",
-        (_, Sudo::Password) if ui.is_interactive() => "sudo ",
-        _ => "sudo -n ",
-    };
-    let command = remote_command(&instance, sudo, &args.arguments);
-    Err(ssh::exec_ssh(&workspace, &target, &[terminal], &[command]))
+    Err(ssh::exec_as_root(ui, &workspace, &host.name, &remote_command(&instance, &args.arguments)))
 }
 
 fn find_instance(workspace: &Workspace, component: Option<&str>) -> Result<Instance, Failure> {
@@ -73,9 +63,9 @@ fn find_instance(workspace: &Workspace, component: Option<&str>) -> Result<Insta
     })
 }
 
-fn remote_command(instance: &Instance, sudo: &str, arguments: &[String]) -> String {
+fn remote_command(instance: &Instance, arguments: &[String]) -> String {
     format!(
-        "{sudo}setpriv --reuid=postgres --regid=postgres --init-groups --reset-env \
+        "setpriv --reuid=postgres --regid=postgres --init-groups --reset-env \
          env --chdir=/var/lib/postgresql LANG=C.UTF-8 psql -p {} {}",
         instance.port,
         words(arguments.iter().map(String::as_str))

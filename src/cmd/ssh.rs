@@ -8,6 +8,7 @@ use clap::Args;
 use super::status;
 use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
+use crate::inventory::Sudo;
 use crate::playbook::group::GroupId;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
@@ -48,6 +49,23 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Fa
 pub(super) fn target_of(workspace: &Workspace, name: &str) -> Result<SshTarget, Failure> {
     let hosts: Vec<_> = workspace.hosts.iter().filter(|host| host.name == name).collect();
     Ok(block_on(build_targets(workspace, &hosts, Credentials::None))??.remove(0))
+}
+
+/// Replaces this process with `ssh`, which runs `command` as root with the user's standard input and terminal.
+pub(super) fn exec_as_root(ui: &Ui, workspace: &Workspace, host: &str, command: &str) -> Failure {
+    let target = match target_of(workspace, host) {
+        Ok(target) => target,
+        Err(failure) => return failure,
+    };
+    // A terminal would add carriage returns to redirected output, and mix errors into it.
+    let terminal = if ui.is_interactive() { "-t" } else { "-T" };
+    // sudo prompts for the password itself, because the session's input belongs to the user.
+    let sudo = match (&*target.user, workspace.inventory.ssh.sudo) {
+        ("root", _) => "",
+        (_, Sudo::Password) if ui.is_interactive() => "sudo ",
+        _ => "sudo -n ",
+    };
+    exec_ssh(workspace, &target, &[terminal], &[format!("{sudo}{command}")])
 }
 
 /// Replaces this process with `ssh`, which runs `command` on the node. Returns only if `ssh` cannot start.

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use super::connections::RunConnections;
+use super::delivery::Delivery;
 use super::error::ApplyError;
 use super::event::{Event, EventSink};
 use super::freshness::ProbeFreshness;
@@ -55,6 +56,7 @@ pub struct Apply<'a> {
     /// The bundle directory. It holds pinned files, named by their SHA-256, that are uploaded so
     /// that hosts do not have to download them.
     pub bundle: Option<PathBuf>,
+    pub delivery: Option<Arc<dyn Delivery>>,
     /// Whether to continue with a new plan if the hosts changed before the lock was acquired.
     pub auto_approve: bool,
     /// Whether to start no new work on any host after the first failure.
@@ -250,6 +252,7 @@ impl<'a> Apply<'a> {
             selected_hosts,
             run,
             bundle: self.bundle,
+            delivery: self.delivery,
             step_timeout: self.step_timeout,
             lock,
             journal: Mutex::new(journal),

@@ -1,5 +1,8 @@
 //! Uploads one file to a host in chunks over the existing connection.
 
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -8,10 +11,34 @@ use crate::base::shell::quote;
 use crate::facts::HOST_STATE_DIR;
 use crate::transport::{Connection, HeldProcess, TransportError};
 
+const CHUNK_BYTES: u64 = 4 << 20;
 /// The number of chunks that may be unacknowledged while the next is sent.
 const MAX_UNACKNOWLEDGED: usize = 2;
 /// The time limit for one chunk, which allows for slow links.
 const CHUNK_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// Uploads `file` as `name` into the host's downloads directory, and reports the progress as text.
+pub(crate) async fn upload_file(
+    link: &Connection,
+    file: &Path,
+    name: &str,
+    report: impl Fn(String),
+) -> Result<(), String> {
+    let read_error = |error: std::io::Error| format!("{}: {error}", file.display());
+    let mut source = File::open(file).map_err(read_error)?;
+    let total = source.metadata().map_err(read_error)?.len();
+    let (mut upload, mut sent) = (Upload::start(link, name).await?, 0);
+    loop {
+        let mut chunk = Vec::new();
+        source.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(read_error)?;
+        if chunk.is_empty() {
+            return upload.finish().await;
+        }
+        sent += chunk.len();
+        upload.send(chunk).await?;
+        report(format!("{} of {} MiB", sent >> 20, total >> 20));
+    }
+}
 
 /// An upload in progress, with the process on the host that writes the file.
 pub(super) struct Upload {

@@ -14,7 +14,7 @@ use super::quorum::Votes;
 use super::tables::Tables;
 use super::value::service_names::endpoint_authority;
 use super::virtual_router::VirtualRouter;
-use crate::inventory::product::app::{DockerApp, cron_jobs, ingress_apps};
+use crate::inventory::product::app::{DockerApp, cron_jobs, ingress_apps, redis_apps};
 use crate::inventory::product::dr::{region_slot, region_variables};
 use crate::inventory::product::edge::Route;
 use crate::inventory::product::k3s::pinned_images::image_digests;
@@ -116,6 +116,7 @@ fn add_applications(tables: &Tables, hosts: &[Host], computed: &mut Value) {
     computed["container_network"] = json!(tables.container_network());
     computed["docker_apps"] = DockerApp::all(tables).iter().map(|app| app.variables(hosts)).collect();
     computed["nomad_apps"] = DockerApp::on_nomad(tables).iter().map(|app| app.variables(hosts)).collect();
+    computed["redis_apps"] = redis_apps(tables);
     computed["cron_jobs"] = cron_jobs(tables);
     computed["ingress_apps"] = ingress_apps(tables);
     computed["edge_names"] = json!(routes.iter().flat_map(|route| &route.names).collect::<BTreeSet<_>>());

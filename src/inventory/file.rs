@@ -90,6 +90,11 @@ impl Inventory {
         Self { hosts: hosts.into(), ..self.clone() }
     }
 
+    /// Sets the image of the application `name` to the one that is built from its source.
+    pub(crate) fn set_built_image(&mut self, name: &str, image: &str) {
+        self.tables.set_derived("app", name, "image", image);
+    }
+
     /// Returns the declared failure domains, the widest kind first.
     pub fn failure_domains(&self) -> Vec<FailureDomain> {
         let hosts = self.hosts();

@@ -10,6 +10,14 @@ impl LiteralSecret {
             return "remove the secret from this string; hacluster stores secrets in a separate file"
                 .to_owned();
         }
+        // Only the variables of an application have names in capitals.
+        if self.table.split('.').next() == Some("app") && !self.key.contains(char::is_lowercase) {
+            let name = self.key.to_lowercase().replace('_', "-");
+            return format!(
+                "write {} = \"secret://{name}\", and store the value with `hacluster secrets set {name}`",
+                self.key
+            );
+        }
         if schema.keys(&self.table).iter().any(|key| key.name == self.key && key.expects.contains("://")) {
             return format!(
                 "write {} = \"secret://name\"; store the value with `hacluster secrets`",

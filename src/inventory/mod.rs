@@ -107,7 +107,7 @@ pub use value::date::Date;
 pub use value::major::Major;
 pub use value::text::{
     Bucket, Calendar, Cron, DnsName, Email, Endpoint, HostOrTag, HostPath, Image, Interface, K3sRelease,
-    LocalPath, Name, PostgresName, Quantity, Recipient, Region, Release, RoleChange, SecretName, Size, Text,
-    TimeZone, Url, User, Word,
+    LocalPath, Name, PostgresName, Quantity, Recipient, Region, Release, RoleChange, SecretName, SiteName,
+    Size, Text, TimeZone, Url, User, Word,
 };
 pub use virtual_router::VirtualRouter;

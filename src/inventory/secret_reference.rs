@@ -7,6 +7,7 @@ use super::key::join_path;
 use crate::inventory::product::app::DockerApp;
 use crate::inventory::product::ingress::Certificate;
 use crate::inventory::product::postgres::objects::{PostgresUser, default_password_name};
+use crate::inventory::value::variable_value::{Part, PartKind};
 
 /// A `secret://name` reference.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -104,9 +105,7 @@ fn is_named_after_key(path: &str, name: &str) -> bool {
 fn collect_references(path: &str, value: &Value, found: &mut Vec<(String, String)>) {
     match value {
         Value::String(text) => {
-            if let Some(name) = text.strip_prefix("secret://") {
-                found.push((path.to_owned(), name.to_owned()));
-            }
+            found.extend(Part::names(text, PartKind::Secret).map(|name| (path.to_owned(), name.to_owned())));
         }
         Value::Array(items) => {
             for (at, item) in items.iter().enumerate() {

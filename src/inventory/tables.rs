@@ -15,6 +15,7 @@ use super::port_map::{Number, PortRule};
 use super::reader::Reader;
 use super::table::Table as _;
 use super::value::address::Cidr;
+use crate::inventory::product::built_image::add_provisional_images;
 use crate::inventory::product::defaults::{admit_containers, container_network, resolve};
 use crate::inventory::product::tables::{BuiltIn, distinctive_setting};
 
@@ -88,7 +89,8 @@ impl Tables {
         let declared = catalog
             .components()
             .map(|component| (component.name, component.read(table.get(component.name), &known, reader)));
-        let declared = declared.collect();
+        let mut declared: BTreeMap<_, _> = declared.collect();
+        add_provisional_images(declared.get_mut("app"));
         admit_containers(&mut built_in, &declared, &reader.spans);
         Self { built_in, declared, catalog, other_regions: Vec::new() }
     }
@@ -138,6 +140,14 @@ impl Tables {
     pub(crate) fn setting(&self, path: &str) -> Option<&Json> {
         let (table, key) = path.split_once('.')?;
         self.declared.get(table)?.get(key)
+    }
+
+    /// Sets a value that is derived from the user's other files, in the table of `component` named `name`.
+    pub(super) fn set_derived(&mut self, component: &str, name: &str, key: &str, value: &str) {
+        let tables = self.declared.get_mut(component).and_then(Json::as_array_mut).into_iter().flatten();
+        for table in tables.filter(|table| table["name"] == name) {
+            table[key] = value.into();
+        }
     }
 
     /// Returns true if an enabled component depends on `name`.

@@ -102,9 +102,14 @@ impl PlanWalk<'_> {
         // exists.
         let has_created = assessment.change.is_none()
             && matches!(&assessment.kind, Kind::Command(command) if command.creates.is_some());
-        let makes_facts = |from: &&NodeIndex| match graph.dag[**from] {
-            GraphNode::PlaybookDone(..) => false,
-            GraphNode::Phase(..) => !has_created,
+        let reads = if let Kind::Command(command) = &resource.kind { command.reads.as_ref() } else { None };
+        let makes_facts = |from: &&NodeIndex| match (&graph.dag[**from], reads) {
+            (GraphNode::Resource(index), Some(reads)) => {
+                let written = self.planner.resources[*index].kind.manage().paths();
+                reads.iter().any(|path| written.contains(&path.as_str()))
+            }
+            (GraphNode::PlaybookDone(..), _) | (_, Some(_)) => false,
+            (GraphNode::Phase(..), None) => !has_created,
             _ => true,
         };
         let early = |facts: &Facts| assessment.kind.manage().is_waiting_for_server(facts);

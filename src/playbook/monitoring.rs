@@ -1,5 +1,6 @@
 //! The `[[metrics]]`, `[[probe]]` and `[[alert]]` tables of a playbook.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,9 @@ pub struct Target {
     pub url: Spanned<String>,
     /// A template for the reference to the secret with which the user `admin` logs in.
     pub password: Option<Spanned<String>>,
+    /// Templates for the values of additional labels of the scraped series.
+    #[serde(default)]
+    pub labels: BTreeMap<Spanned<String>, Spanned<String>>,
     pub when: Option<Spanned<String>>,
     pub each: Option<Spanned<String>>,
 }
@@ -127,7 +131,8 @@ impl Monitoring {
             Problem::error(source, MONITORING_CODE, text.span(), message).help(help)
         };
         let jobs = self.metrics.iter().chain(&self.probes).map(|target| &target.job);
-        let names = jobs.chain(self.alerts.iter().map(|alert| &alert.name));
+        let labels = self.metrics.iter().flat_map(|target| target.labels.keys());
+        let names = jobs.chain(labels).chain(self.alerts.iter().map(|alert| &alert.name));
         let invalid_names = names.filter(|name| !is_identifier(name.get_ref())).map(|name| {
             let help = "start with a letter, and use only letters, digits and _";
             problem(name, format!("{:?} is not a valid name", name.get_ref()), help)

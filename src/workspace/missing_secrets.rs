@@ -231,7 +231,13 @@ impl Workspace {
     /// never generated, so that a misspelled name does not become a new password.
     fn unknown_secret_problems(&self, missing: &[&str], known: &[&str]) -> Vec<Problem> {
         let referred = self.inventory.secrets_referred();
-        let written = referred.iter().filter(|one| one.written && missing.contains(&one.name.as_str()));
+        let given = self.inventory.secrets_given();
+        // A secret that one key has by default is generated, even if another key names it.
+        let is_generated =
+            |name: &str| referred.iter().any(|one| one.name == name && !one.written && !given.contains(one));
+        let written = referred
+            .iter()
+            .filter(|one| one.written && missing.contains(&one.name.as_str()) && !is_generated(&one.name));
         let problem = |one: &SecretReference| {
             let location = self.inventory.location_of(&one.path)?;
             let path = self.secrets_path();

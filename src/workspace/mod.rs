@@ -6,6 +6,7 @@
 //! secrets. Secrets are written only by `plan`, `apply` and the `secrets` commands.
 
 pub(crate) mod alert_settings;
+pub(crate) mod build;
 pub(crate) mod bundle_dir;
 pub(crate) mod cluster_files;
 pub(crate) mod deprecations;
@@ -48,6 +49,7 @@ use crate::secrets::redact::SecretMask;
 use crate::secrets::{ExternalValues, Secrets, SecretsStore};
 use crate::transport::SudoPassword;
 use crate::workspace::options::{Globals, SelectArgs};
+use build::{Build, SourceAccess};
 use flatten::flatten_inventory;
 use secrets_access::{SecretsAccess, SecretsAtStart, load_secrets};
 
@@ -61,6 +63,8 @@ pub(crate) struct Workspace {
     pub(crate) resources: Vec<Resource>,
     /// The declared data stores, with one entry for each node of a store.
     pub(crate) stores: Vec<Store>,
+    /// The applications that are built from source.
+    pub(crate) builds: Vec<Build>,
     pub(crate) graph: Graph,
     pub(crate) renderer: Renderer,
     pub(crate) secrets: Option<Arc<Secrets>>,
@@ -98,13 +102,13 @@ impl Workspace {
         globals: &Globals,
         secrets_access: SecretsAccess,
     ) -> Result<(Self, Vec<Problem>), Failure> {
-        Self::examine_skipping(globals, secrets_access, &[])
+        Self::examine_skipping(globals, (secrets_access, SourceAccess::Read), &[])
     }
 
     /// Like [`Workspace::examine`], but with the inventory tables and keys in `skipped` disabled.
     pub(crate) fn examine_skipping(
         globals: &Globals,
-        secrets_access: SecretsAccess,
+        (secrets_access, source_access): (SecretsAccess, SourceAccess),
         skipped: &[&str],
     ) -> Result<(Self, Vec<Problem>), Failure> {
         let (files, catalog, mut problems) = user_files::read_playbooks(globals)?;
@@ -112,9 +116,13 @@ impl Workspace {
         problems.extend(inventory_problems);
         let templates = user_files::resolve_dir(globals.templates.as_deref(), &globals.file, "templates")?;
         let playbooks = ok_or_record(playbook::read(&files), &mut problems);
-        let Some(inventory) = inventory else { return Err(sorted_problems(problems).into()) };
+        let Some(mut inventory) = inventory else { return Err(sorted_problems(problems).into()) };
         problems.extend(playbooks.iter().flat_map(|playbooks| check_names(&inventory, playbooks)));
         let store = secrets_access::secrets_store(globals, &inventory);
+        let builds = match source_access {
+            SourceAccess::Read => Build::read_all(&mut inventory, &globals.file, store.path()),
+            SourceAccess::Skip => Vec::new(),
+        };
         let access = if problems.is_empty() { secrets_access } else { SecretsAccess::Skip };
         let SecretsAtStart { secrets, external, unavailable } =
             load_secrets(&store, (&inventory, &globals.file), access)?;
@@ -137,6 +145,7 @@ impl Workspace {
             playbook_files: files,
             resources,
             stores,
+            builds,
             mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
             secrets,
             secrets_unavailable: unavailable,
@@ -182,6 +191,7 @@ impl Workspace {
             playbook_files: SourceFiles::new(),
             resources: Vec::new(),
             stores: Vec::new(),
+            builds: Vec::new(),
             renderer,
             secrets: None,
             mask: SecretMask::default(),
@@ -220,6 +230,11 @@ impl Workspace {
         let mut problems: Vec<Problem> = missing.collect();
         problems.dedup();
         problems
+    }
+
+    /// Fails if the source of an application is needed and cannot be read.
+    pub(crate) fn check_sources(&self) -> Result<(), Problems> {
+        Problems::check(Build::problems(&self.builds)).map(drop)
     }
 
     pub(crate) fn planner(&self) -> Planner<'_> {

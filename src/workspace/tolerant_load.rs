@@ -4,6 +4,7 @@
 //! error in such a setting stops `plan` and `apply`, but must not stop an operator during an
 //! outage. These commands skip the setting with a warning.
 
+use super::build::SourceAccess;
 use super::secrets_access::SecretsAccess;
 use super::{Workspace, deprecations, user_files};
 use crate::base::problem::{Problem, Problems, Severity};
@@ -19,8 +20,18 @@ pub(crate) fn workspace(
     globals: &Globals,
     secrets_access: SecretsAccess,
 ) -> Result<Workspace, Failure> {
+    workspace_with(ui, globals, secrets_access, SourceAccess::Skip)
+}
+
+pub(crate) fn workspace_with(
+    ui: &Ui,
+    globals: &Globals,
+    secrets_access: SecretsAccess,
+    source_access: SourceAccess,
+) -> Result<Workspace, Failure> {
     let loaded = load(ui, globals, |skipped| {
-        let (workspace, errors) = Workspace::examine_skipping(globals, secrets_access, skipped)?;
+        let (workspace, errors) =
+            Workspace::examine_skipping(globals, (secrets_access, source_access), skipped)?;
         Ok((Some(workspace), errors))
     })?;
     loaded.map_or_else(|| Workspace::load(globals, secrets_access), Ok)

@@ -6,15 +6,12 @@ of the settings. A release starts the unused slot, and stops the other only afte
 application's HAProxy sends new connections to the slot that became healthy last, and refuses them if there is none.
 """
 
-# {% include "python/embed_hacluster_node.j2" %}
+# {% include "app/embed_modules.j2" %}
 
-import base64
 import contextlib
 import csv
-import io
 import json
 import os
-import re
 import subprocess
 import sys
 import time
@@ -22,13 +19,26 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from hacluster_container import (
+    CONFIG,
+    Settings,
+    create_volume,
+    docker_run,
+    health_error,
+    image_volumes,
+    inspect,
+    refuse_unmapped_volumes,
+    release_error,
+    request,
+    run_to_completion,
+    unmapped_volumes,
+)
+from hacluster_images import STATE, History, load_image, pull_image, read_json
 from hacluster_node import (
     Failure,
-    Json,
     accepts_connections,
     attempts,
     capture,
-    curl,
     exit_on,
     file_lock,
     read_object,
@@ -36,19 +46,14 @@ from hacluster_node import (
     write_durably,
 )
 
-CONFIG = Path("/etc/hacluster/apps")
-STATE = Path("/var/lib/hacluster-apps")
 RUNTIME = Path("/run/hacluster-apps")
 # The loopback address on which each slot publishes its container's port.
 SLOTS = {"blue": "127.0.0.2", "green": "127.0.0.3"}
 # A worker has no health check, so it counts as healthy after it has run for this long.
 WORKER_MIN_SECONDS = 5
-# An image's VOLUME below these directories holds no lasting data.
-SCRATCH_DIRECTORIES = ["/run", "/tmp", "/var/cache", "/var/log", "/var/run", "/var/tmp"]
-MULTIPLIERS = {"n": 1e-9, "u": 1e-6, "m": 1e-3, "": 1.0, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "P": 1e15, "E": 1e18}
-MULTIPLIERS |= {f"{prefix}i": 1024.0**power for power, prefix in enumerate("KMGTPE", 1)}
-
-Settings = Json
+# A container is restarted if it fails this many liveness checks in a row.
+LIVENESS_FAILURES = 6
+LIVENESS_INTERVAL = 10
 
 
 def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
@@ -59,104 +64,8 @@ def is_empty_directory(path: Path) -> bool:
     return path.is_dir() and all(entry.name == "lost+found" for entry in path.iterdir())
 
 
-def read_json(path: Path) -> Any:
-    return json.loads(path.read_bytes()) if path.exists() else None
-
-
-def parse_quantity(text: str) -> float:
-    """Converts a Kubernetes quantity, such as 500m or 1Gi, to a number."""
-    match = re.fullmatch(r"(.*?)([A-Za-z]*)", text.strip())
-    assert match
-    return float(match[1]) * MULTIPLIERS[match[2]]
-
-
-def mount_option(target: str, source: str) -> str:
-    """Returns the value of --mount for a directory of the node or for an NFS export."""
-    if source.startswith("/"):
-        fields = ["type=bind", f"source={source}"]
-    else:
-        server, export = source.split(":", 1)
-        options = ["type=nfs", f"device=:{export}", f"o=addr={server},nfsvers=4"]
-        fields = ["type=volume", *(f"volume-opt={option}" for option in options)]
-    line = io.StringIO()
-    csv.writer(line, lineterminator="").writerow([*fields, f"target={target}"])
-    return f"--mount={line.getvalue()}"
-
-
-def docker_run(container: str, settings: Settings, options: list[str], command: list[str]) -> list[str]:
-    """Returns the command that runs a container. Variables reach Docker through a descriptor, not as arguments."""
-    variables = os.memfd_create("environment", 0)
-    for name, value in settings["env"].items():
-        # An environment file cannot hold a line break. Given only a name, Docker copies its own variable.
-        if "\n" in value or "\r" in value:
-            os.environ[name] = value
-            os.write(variables, f"{name}\n".encode())
-        else:
-            os.write(variables, f"{name}={value}\n".encode())
-    limits = [f"--memory={parse_quantity(settings['memory']):.0f}"]
-    limits.append(f"--cpu-shares={max(2, round(parse_quantity(settings['cpu']) * 1024))}")
-    if settings["cpu_limit"]:
-        limits.append(f"--cpus={parse_quantity(settings['cpu_limit']):.3f}")
-    volumes = {"/etc/hacluster/ca.crt": str(CONFIG / "ca.crt")} | settings["volumes"]
-    mounts = [mount_option(target, source) for target, source in volumes.items()]
-    mounts[0] += ",readonly"
-    # The client stays attached, so the output goes to the journal of the calling unit.
-    common = ["--rm", "--pull=never", "--log-driver=none", f"--name={container}", f"--env-file=/dev/fd/{variables}"]
-    return ["docker", "run", *common, *limits, *mounts, *options, "--", settings["image"], *command]
-
-
-def run_to_completion(container: str, settings: Settings, command: list[str], seconds: int) -> int:
-    arguments = docker_run(container, settings, [], command)
-    try:
-        return subprocess.run(arguments, stdin=subprocess.DEVNULL, close_fds=False, timeout=seconds).returncode
-    except subprocess.TimeoutExpired:
-        capture("docker", "rm", "--force", container)
-        raise Failure(f"{container} did not finish within {seconds} s and was stopped") from None
-
-
-def health_error(settings: Settings, address: str) -> str | None:
-    """Requests the health path, and returns the reason if the request fails."""
-    url = f"http://{address}:{settings['node_port']}{settings['health']}"
-    result = curl("-o", "/dev/null", "-H", f"Host: {settings['host_name']}", url)
-    return f"GET {settings['health']}: {result.stdout.strip()}" if result.returncode else None
-
-
-def inspect(kind: str, name: str) -> Json:
-    """Returns Docker's description of an image or container, which is empty if there is none."""
-    result = capture("docker", kind, "inspect", "--", name)
-    description: Json = {} if result.returncode else json.loads(result.stdout)[0]
-    return description
-
-
-def image_volumes(image: str) -> set[str]:
-    return {os.path.normpath(path) for path in inspect("image", image).get("Config", {}).get("Volumes") or {}}
-
-
-def unmapped_volumes(settings: Settings) -> list[str]:
-    """Returns the paths at which the image keeps data in a volume that Docker deletes together with the container."""
-    known = {os.path.normpath(path) for path in [*settings["volumes"], *settings.get("ephemeral_volumes", [])]}
-    paths = sorted(image_volumes(settings["image"]) - known)
-    return [path for path in paths if not any(Path(path).is_relative_to(scratch) for scratch in SCRATCH_DIRECTORIES)]
-
-
-def refuse_unmapped_volumes(name: str, settings: Settings) -> None:
-    for path in unmapped_volumes(settings):
-        raise Failure(
-            f"{settings['image']} keeps data in its VOLUME {path}, which every release and restart would delete. "
-            f'Add "{path}" = "/srv/{name}/{Path(path).name}" to `volumes` of {name}, which keeps the current data, '
-            f'or set ephemeral_volumes = ["{path}"]'
-        )
-
-
 def migration_of(settings: Settings | None) -> list[Any] | None:
     return [settings["image"], settings["migrate"], settings["database"]] if settings else None
-
-
-def registry_of(image: str) -> str:
-    """Returns the key of the image's registry in Docker's config.json."""
-    first, separator, _ = image.partition("/")
-    is_host = separator and first != "docker.io" and ("." in first or ":" in first or first == "localhost")
-    return first if is_host else "https://index.docker.io/v1/"
 
 
 class App:
@@ -166,6 +75,7 @@ class App:
         self.name = name
         self.state = STATE / name
         self.runtime = RUNTIME / name
+        self.history = History(name)
 
     def desired(self) -> Settings:
         return read_object(CONFIG / f"{self.name}.json")
@@ -276,37 +186,34 @@ class App:
             capture("docker", "unpause", self.container(slot))
 
     def create_volume_directories(self, settings: Settings) -> None:
-        """Creates the missing directory of an image's VOLUME with the image's files and owner, as Docker would."""
-        declared = image_volumes(settings["image"])
+        """Creates the missing directories of named volumes and of the image's own volumes."""
+        declared = image_volumes(settings["image"]) | set(map(os.path.normpath, settings.get("named_volumes", [])))
         for target, path in self.new_directories(settings).items():
-            if target not in declared or path.exists():
-                continue
-            container = capture("docker", "create", "--pull=never", "--", settings["image"], "true").stdout.split()[-1]
-            mounts = inspect("container", container).get("Mounts", [])
-            path.parent.mkdir(parents=True, exist_ok=True)
-            for source in (mount["Source"] for mount in mounts if mount["Destination"] == target):
-                capture("cp", "--archive", "--no-target-directory", source, str(path))
-            capture("docker", "rm", "--volumes", container)
+            if target in declared and not path.exists():
+                create_volume(settings, target, path)
+
+    def replaced_volumes(self, settings: Settings) -> set[str]:
+        """Returns the anonymous volumes whose data the release of `settings` moves into directories."""
+        return self.anonymous_volumes().keys() & self.new_directories(settings).keys()
 
     # The commands of playbook steps.
 
     def pull(self, image: str) -> None:
-        login = json.load(sys.stdin)
-        import tempfile
+        self.history.add_image(image)
+        self.history.remove_unused(keep=image)
+        pull_image(image, json.load(sys.stdin), os.environ.get("PEER_DIGEST"))
 
-        with tempfile.TemporaryDirectory(dir="/run") as directory:
-            if login:
-                token = base64.b64encode(f"{login['username']}:{login['password']}".encode()).decode()
-                Path(directory, "config.json").write_text(json.dumps({"auths": {registry_of(image): {"auth": token}}}))
-                os.environ["DOCKER_CONFIG"] = directory
-            result = capture("docker", "pull", "--quiet", "--", image)
-        if result.returncode:
-            raise Failure(f"cannot pull {image} for {self.name}: {result.stdout.strip()}")
+    def load(self, image: str) -> None:
+        self.history.add_image(image)
+        load_image(image)
+        self.history.remove_unused(keep=image)
 
     def is_migrated(self, image: str) -> bool:
         # A release implies its migration, even if another node ran that migration.
         done = [read_json(self.state / "migrated.json"), migration_of(self.current())]
-        return self.desired()["image"] == image and migration_of(self.desired()) in done
+        # With MIGRATION, the answer does not depend on the settings file, which the plan has not written yet.
+        wanted = json.loads(os.environ.get("MIGRATION", "null")) or migration_of(self.desired())
+        return wanted is not None and wanted[0] == image and wanted in done
 
     def migrate(self, image: str, seconds: str) -> None:
         settings = read_json(CONFIG / f"{self.name}.json")
@@ -314,17 +221,18 @@ class App:
             raise Failure(f"the migration of {self.name} was not started, because {image} is not on this node")
         refuse_unmapped_volumes(self.name, settings)
         # The release fills a directory that replaces an anonymous volume, so it must still be empty then.
-        pending = self.anonymous_volumes().keys() & self.new_directories(settings).keys()
+        pending = self.replaced_volumes(settings)
         settings["volumes"] = {to: source for to, source in settings["volumes"].items() if to not in pending}
         self.create_volume_directories(settings)
         settings["env"] |= settings["migration_env"]
         status = run_to_completion(self.container("migrate"), settings, settings["migrate"], int(seconds))
         if status:
+            self.history.add_release(self.history.releases(), image, is_ok=False)
             raise Failure(f"the migration of {self.name} exited with status {status}, so nothing was released")
         write_durably(self.state / "migrated.json", json.dumps(migration_of(settings)))
 
     def is_released(self, image: str) -> bool:
-        return self.desired()["image"] == image and self.current() == self.desired()
+        return self.desired()["image"] == image and self.current() == self.desired() and not self.history.unused()
 
     def start_slot(self, slot: str, outcome: str) -> None:
         """Starts a slot and waits until it is healthy. The error of a failure has its log, followed by `outcome`."""
@@ -336,26 +244,43 @@ class App:
             log = capture("journalctl", "-qocat", "-n12", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(slot)}")
             raise Failure(f"{log.stdout}{self.settings(slot)['image']} did not become healthy; {outcome}")
 
-    def release(self) -> None:
-        settings, old = self.desired(), self.current_slot()
+    def replace(self, settings: Settings) -> None:
+        """Starts the unused slot with `settings`, and stops the other."""
+        old = self.current_slot()
         new = "green" if old == "blue" else "blue"
-        refuse_unmapped_volumes(self.name, settings)
-        if not old:
-            self.wait_for_services(settings)
         capture("systemctl", "daemon-reload")
         capture("systemctl", "stop", self.unit(new))
-        replaced = read_json(self.state / f"{new}.json")
         write_durably(self.state / f"{new}.json", json.dumps(settings))
         outcome = f"{self.settings(old)['image']} keeps running" if old else "there is no earlier release"
+        # Stopping a container deletes its anonymous volumes, so it keeps running while they are copied.
+        stopped = old if settings.get("stop_first") and not self.replaced_volumes(settings) else None
         with self.carry_over_volumes(settings, old):
             self.create_volume_directories(settings)
-            self.start_slot(new, outcome)
+            if stopped:
+                capture("systemctl", "stop", self.unit(stopped))
+                outcome = f"{self.settings(stopped)['image']} is starting again"
+            try:
+                self.start_slot(new, outcome)
+            except Failure:
+                if stopped:
+                    self.start()
+                raise
             write_durably(self.state / "current.json", json.dumps(new))
         if old:
             capture("systemctl", "stop", self.unit(old))
-            # The previous image stays for a rollback. Docker refuses to remove an image that a container uses.
-            if replaced and replaced["image"] not in (settings["image"], self.settings(old)["image"]):
-                capture("docker", "image", "rm", "--", replaced["image"])
+
+    def release(self) -> None:
+        settings, earlier = self.desired(), self.history.releases()
+        self.history.add_image(settings["image"])
+        if self.current() != settings:
+            refuse_unmapped_volumes(self.name, settings)
+            if not self.current():
+                self.wait_for_services(settings)
+            try:
+                self.replace(settings)
+            finally:
+                self.history.add_release(earlier, settings["image"], is_ok=self.current() == settings)
+        self.history.remove_unused()
 
     def is_healthy(self) -> bool:
         settings = self.settings(self.released_slot())
@@ -378,19 +303,35 @@ class App:
         capture("docker", "rm", "--force", "--volumes", self.container(slot))
         publish = [f"--publish={SLOTS[slot]}:{settings['node_port']}:{settings['port']}"]
         options = [] if settings["worker"] else publish
+        # The child stays in the unit, so systemd ends it together with the container.
+        if settings.get("liveness") and os.fork() == 0:
+            return self.watch_liveness(slot, settings)
         os.execvp("docker", docker_run(self.container(slot), settings, options, settings["command"]))
+
+    def watch_liveness(self, slot: str, settings: Settings) -> None:
+        """Kills the slot's container if it hangs while it receives requests. systemd then starts another."""
+        failures, error = 0, None
+        while failures < LIVENESS_FAILURES:
+            time.sleep(LIVENESS_INTERVAL)
+            is_serving = slot in (read_json(self.runtime / "healthy.json") or [])
+            error = request(settings, SLOTS[slot], settings["liveness"])[0] if is_serving else None
+            failures = failures + 1 if error else 0
+        print(f"restarting the container after {failures} failed liveness checks: {error}", flush=True)
+        capture("docker", "kill", self.container(slot))
 
     def admit(self, slot: str) -> None:
         settings, error = self.settings(slot), "it did not start"
         client = Path("/proc", os.environ.get("MAINPID", "none"))
         running_since = None
+        # A released version must start again after a reboot, even while a page behind a redirect fails.
+        check = health_error if slot == self.current_slot() else release_error
 
         def is_healthy() -> bool:
             nonlocal error, running_since
             if not client.exists():
                 raise Failure("the container exited before it became healthy")
             if not settings["worker"]:
-                error = health_error(settings, SLOTS[slot]) or ""
+                error = check(settings, SLOTS[slot]) or ""
                 return not error
             if not running_since and capture("docker", "top", self.container(slot)).returncode == 0:
                 running_since = time.monotonic()
@@ -424,22 +365,38 @@ class App:
         if status := run_to_completion(container, settings, job["command"], job["timeout"]):
             raise Failure(f"the job {name} exited with status {status}")
 
-    # The commands of `hacluster exec` and `hacluster status`.
+    # The commands of `hacluster app`, `hacluster exec` and `hacluster status`.
 
     def exec(self, *command: str) -> None:
         os.execvp("docker", ["docker", "exec", self.container(self.released_slot()), *command])
+
+    def attach(self, streams: str, *command: str) -> None:
+        os.execvp("docker", ["docker", "exec", streams, self.container(self.released_slot()), *command])
+
+    def run(self, streams: str, *command: str) -> None:
+        container, settings = self.container(f"run-{os.getpid()}"), self.settings(self.released_slot())
+        os.execvp("docker", docker_run(container, settings, [streams], list(command)))
+
+    def restart(self) -> None:
+        settings = self.settings(self.released_slot())
+        refuse_unmapped_volumes(self.name, settings)
+        self.replace(settings)
+
+    def releases(self) -> None:
+        print(json.dumps(self.history.releases()))
 
     def report(self) -> None:
         failed = capture("systemctl", "list-units", "--failed", "--output=json", f"app-{self.name}.job-*.service")
         jobs = [unit["unit"].split(".")[1].removeprefix("job-") for unit in json.loads(failed.stdout)]
         settings = self.current()
-        is_healthy = settings is not None and not health_error(settings, settings["address"])
-        report = {"image": settings and settings["image"], "is_healthy": is_healthy, "failed_jobs": jobs}
+        error, redirect = request(settings, settings["address"], settings["health"]) if settings else ("none", "")
+        report = {"image": settings and settings["image"], "is_healthy": not error, "failed_jobs": jobs}
+        report["health_redirect"] = redirect.partition("?")[0] or None
         print(json.dumps(report | {"unmapped_volumes": unmapped_volumes(settings) if settings else []}))
 
 
 COMMANDS = ["pull", "is-migrated", "migrate", "is-released", "release", "is-healthy", "start", "route", "run-slot"]
-COMMANDS += ["admit", "drain", "remove", "run-job", "exec", "report"]
+COMMANDS += ["admit", "drain", "remove", "run-job", "exec", "report", "load", "attach", "run", "restart", "releases"]
 
 
 def main(arguments: list[str]) -> int | str:

@@ -37,7 +37,9 @@ fn every_template_embeds_the_unchanged_module_before_it_imports_it() {
     let renderer = Renderer::new(None, None);
     let module = renderer.text("python/hacluster_node.py").unwrap();
     for (name, _) in renderer.sources().filter(|(_, source)| source.text.contains("\nfrom hacluster_node ")) {
-        assert!(render(name).split_once("\nfrom hacluster_node ").unwrap().0.contains(module), "{name}");
+        // The modules of hacluster-app are only installed inside that program.
+        let program = if name.starts_with("app/hacluster_") { "app/hacluster_app.py" } else { name };
+        assert!(render(program).split_once("\nfrom hacluster_node ").unwrap().0.contains(module), "{name}");
     }
 }
 

@@ -15,6 +15,7 @@ use crate::cmd::pipeline::snapshot::{PlanSnapshot, SnapshotOptions};
 use crate::cmd::pipeline::{likely_causes, ownership, recorded_pins, saved, snapshot};
 use crate::cmd::preflight::checks;
 use crate::cmd::runtime::block_on;
+use crate::component::app::image::delivery::ImageDelivery;
 use crate::exec::{Apply, EventSink, Provenance, RunSummary};
 use crate::plan::{SavedPlan, Selection};
 use crate::playbook::expand::Resource;
@@ -43,6 +44,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     };
     crate::workspace::overrides::check(&workspace)?;
     crate::workspace::version_pins::check_locked(&workspace)?;
+    workspace.check_sources()?;
     validate::warn(ui, &workspace)?;
     if let Some(saved) = &saved {
         saved::check_inputs_unchanged(&workspace, saved)?;
@@ -174,6 +176,7 @@ fn build_apply<'a>(
         run_timeout: workspace.inventory.ssh.run_timeout.length(),
         state_dir: inventory_state_dir(&workspace.file),
         bundle: Some(workspace.file.with_file_name(bundle_dir::BUNDLE_DIR)),
+        delivery: Some(Arc::new(ImageDelivery::new(workspace))),
         selection,
         parallelism: limits::parallelism(&workspace.inventory, args.parallelism),
         auto_approve: args.auto_approve && args.plan.is_none(),

@@ -5,7 +5,7 @@
 use clap::Command;
 
 /// The heading and the commands of each group, in display order.
-const GROUPS: [(&str, &[&str]); 9] = [
+const GROUPS: [(&str, &[&str]); 10] = [
     ("Set up", &["init", "adopt", "import", "validate", "fmt", "pin", "bundle"]),
     ("Make changes", &["plan", "rehearse", "apply", "rollback", "upgrade", "destroy"]),
     ("Monitor", &["status", "alerts", "drift-check", "logs", "history", "lock"]),
@@ -24,6 +24,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
             "drill",
         ],
     ),
+    ("Operate applications", &["app"]),
     ("Operate Kubernetes", &["k3s-snapshot"]),
     ("Operate Redis and other data", &["redis", "data"]),
     ("Manage nodes", &["node", "patch", "hosts", "ssh", "exec"]),

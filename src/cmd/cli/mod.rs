@@ -17,6 +17,7 @@ use clap_complete::Shell;
 
 use crate::cmd::adopt::args::AdoptArgs;
 use crate::cmd::alerts::AlertsArgs;
+use crate::cmd::app::args::AppCommand;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::backup::args::BackupCommand;
 use crate::cmd::bundle::BundleArgs;
@@ -122,6 +123,8 @@ pub(crate) enum Command {
     Redis(RedisCommand),
     #[command(subcommand)]
     Data(DataCommand),
+    #[command(subcommand)]
+    App(AppCommand),
     Exec(ExecArgs),
     Ssh(SshArgs),
     Psql(PsqlArgs),

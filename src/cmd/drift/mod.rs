@@ -35,6 +35,7 @@ use crate::report::drift::{DriftFinding, DriftReport};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::redact::redact_value;
+use crate::workspace::build::{Build, SourceAccess};
 use crate::workspace::connection::connect;
 use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -134,7 +135,10 @@ enum DriftCheckOutcome {
 /// Loads the workspace for a drift check. A component that was never planned has no secrets yet, and the
 /// check must run without them.
 fn load(ui: &Ui, globals: &Globals, secrets_access: SecretsAccess) -> Result<Workspace, Failure> {
-    let mut workspace = tolerant_load::workspace(ui, globals, secrets_access)?;
+    let mut workspace = tolerant_load::workspace_with(ui, globals, secrets_access, SourceAccess::Read)?;
+    for problem in Build::problems(&workspace.builds) {
+        ui.note(&format!("warning: {}, so its application is reported as pending", problem.message));
+    }
     if let Some(name) = workspace.missing_component_secret() {
         workspace.renderer = workspace.renderer_with(None);
         workspace.secrets = None;

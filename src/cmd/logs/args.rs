@@ -16,6 +16,12 @@ pub(crate) struct LogsArgs {
     /// `system` selects the whole journal, including the kernel [default: all components except sshd].
     #[arg(value_name = "COMPONENT")]
     pub(crate) components: Vec<String>,
+    #[command(flatten)]
+    pub(crate) options: LogOptions,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct LogOptions {
     /// Show only these nodes: a name, a pattern, or @ROLE.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     pub(crate) on: Vec<String>,

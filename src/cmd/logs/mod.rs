@@ -19,7 +19,7 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::cmd::logs::args::LogsArgs;
+use crate::cmd::logs::args::LogOptions;
 use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::{TargetTime, cluster_zone};
 use crate::plan::{Selection, Selector};
@@ -39,7 +39,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum time for which `--follow` holds an entry back, so that other nodes can deliver earlier entries.
 const REORDER_DELAY: Duration = Duration::from_millis(1500);
 
-pub(super) fn run(ui: &Ui, globals: &Globals, args: &LogsArgs) -> Result<Exit, Failure> {
+pub(super) fn run(
+    ui: &Ui,
+    globals: &Globals,
+    components: &[String],
+    args: &LogOptions,
+) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::IfReadable)?;
     let usage = |message: String| Failure::new(Reason::Usage, message);
     let zone = cluster_zone(workspace.inventory.cluster.timezone.as_deref()).map_err(usage)?;
@@ -52,7 +57,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &LogsArgs) -> Result<Exit, F
     let lines = args.lines.or(since.is_none().then_some(DEFAULT_LINES));
     let selection =
         Selection::new(Selector { on: args.on.clone(), ..Selector::default() }, &workspace.hosts)?;
-    let mut sources = units::log_sources(&workspace, &args.components)?;
+    let mut sources = units::log_sources(&workspace, components)?;
     sources.retain(|(host, _)| selection.includes_host(host));
     let names: Vec<&str> = sources.iter().map(|(host, _)| *host).collect();
     let host_width = names.iter().map(|name| name.len()).max();

@@ -8,6 +8,7 @@ use std::time::Instant;
 use super::{data_loss, outdated_checkout};
 use crate::base::problem::Problems;
 use crate::cmd::preflight::{address_conflicts, checks, probe, requirements};
+use crate::component::app::image::tags;
 use crate::component::dr::operations::guards;
 use crate::component::postgres::systems::SystemCompatibility;
 use crate::exec::{EventSink, HostResults, now, probe_all};
@@ -94,6 +95,7 @@ pub(crate) async fn take_snapshot(
         needs.entry(name.to_owned()).or_default();
     }
     requirements::add_needs(&workspace.hosts, &mut needs);
+    tags::add_needs(workspace, &mut needs);
     let mut observed = connect::observe(workspace, reached, &needs, sink).await?;
     drop(needs);
     connect::check_single_cluster(&observed)?;
@@ -104,6 +106,7 @@ pub(crate) async fn take_snapshot(
     workspace.check_selection(&options.selection, observed.unreachable.keys())?;
     workspace.ensure_secrets(&observed, ui)?;
     Problems::check(requirements::unusable_certificates(workspace, &observed))?;
+    let warnings = Box::pin(tags::examine(workspace, &observed, &reached.ok)).await;
     let mut plan = workspace.planner().plan(&observed)?;
     let ownership_queries = plan.package_ownership_needs();
     if !ownership_queries.is_empty() {
@@ -116,6 +119,7 @@ pub(crate) async fn take_snapshot(
     let reading =
         PlanSnapshot { observed, started_at, plan, left_out, effects, selection_text, contents, refusals };
     let mut reading = reading.select(workspace, &options.selection);
+    reading.effects.extend(warnings);
     run_preflight_checks(workspace, &mut reading, reached, sink).await;
     if reading.selected_changes().next().is_some() {
         let findings = Box::pin(outdated_checkout::examine(workspace, &reading.observed, &reached.ok)).await;

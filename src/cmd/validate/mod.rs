@@ -32,6 +32,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     problems.extend(outputs::output_problems(&workspace));
     problems.extend(overrides::missing_files(&workspace));
     problems.extend(version_pins::lock_problems(&workspace));
+    problems.extend(crate::workspace::build::Build::problems(&workspace.builds));
     problems.extend(workspace.warnings());
     problems.retain(|problem| !workspace.inventory.acknowledges(problem));
     let warnings =

@@ -4,8 +4,11 @@ use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
 use crate::inventory::declaration::constraints::Runtime;
-use crate::inventory::product::app::{DockerApp, cron_schedule, uses_cron};
+use crate::inventory::product::app::{DockerApp, built_in_apps, cron_schedule, uses_cron};
+use crate::inventory::product::built_image::BUILT_IMAGE_PREFIX;
 use crate::inventory::tables::DeclaredTable;
+use crate::inventory::value::variable_value::{Part, PartKind};
+use crate::inventory::value::volume::{Volume, VolumeKind};
 
 const CODE: &str = "HAC-E265";
 
@@ -28,11 +31,6 @@ pub(crate) fn missing_runtime(inventory: &Inventory) -> Vec<Problem> {
         )
     };
     vec![inventory.problem("HAC-E046", "app", message).help(help)]
-}
-
-/// Returns the applications, unless the table `app` belongs to an unrelated playbook of the user.
-fn built_in_apps(inventory: &Inventory) -> Vec<DeclaredTable<'_>> {
-    inventory.enabled_tables("app").into_iter().filter(|_| inventory.has_built_in("app")).collect()
 }
 
 /// Rejects keys that the inventory's runtime would ignore.
@@ -115,4 +113,52 @@ pub(crate) fn nomad_replicas(inventory: &Inventory) -> Vec<Problem> {
         )
     };
     DockerApp::on_nomad(inventory).iter().filter(|app| !app.is_worker()).filter_map(check).collect()
+}
+
+/// Rejects the settings of a build that contradict each other or would store a secret in the image.
+pub(crate) fn builds(inventory: &Inventory) -> Vec<Problem> {
+    let (hosts, mut problems) = (inventory.hosts(), Vec::new());
+    for DockerApp { table, .. } in DockerApp::standalone(inventory).iter().filter(|app| app.is_built()) {
+        let problem = |key: &str, message: &str| inventory.problem(CODE, &table.path_of(key), message);
+        if !table.text("image").starts_with(BUILT_IMAGE_PREFIX) {
+            problems.push(
+                problem("image", "beside `build`, `image` can only name an earlier build")
+                    .help("remove `image` or `build`"),
+            );
+        }
+        if hosts.iter().any(|host| host.name == table.text("build_on") && !host.has("docker")) {
+            problems.push(
+                problem("build_on", "this node does not run Docker")
+                    .help("add the node to `hosts` in [docker]"),
+            );
+        }
+        let arguments = table.values["build_args"].as_object().into_iter().flatten();
+        let mut parts = arguments.filter_map(|(_, value)| value.as_str()).flat_map(Part::split);
+        if parts.any(|part| part.kind != PartKind::Text) {
+            let message = "a build argument cannot have a reference, because the image records its value";
+            problems.push(problem("build_args", message).help("move the variable to `env`"));
+        }
+    }
+    problems
+}
+
+/// Warns about a writable volume of which each of several nodes has its own copy.
+pub(crate) fn separate_volumes(inventory: &Inventory) -> Vec<Problem> {
+    let hosts = inventory.hosts();
+    let is_separate =
+        |(_, volume): &(&str, Volume<'_>)| volume.kind != VolumeKind::Export && !volume.is_read_only;
+    let check = |app: &DockerApp<'_>| {
+        let nodes: Vec<_> = hosts.iter().filter(|host| app.runs_on(host)).collect();
+        let (target, _) = app.volumes().find(is_separate).filter(|_| nodes.len() > 1)?;
+        let message = format!(
+            "each of the {} nodes has its own {target}, so its files differ between them",
+            nodes.len()
+        );
+        let help = format!(
+            "set hosts = [\"{}\"], or use storage that the nodes share, such as an NFS export",
+            nodes[0].name
+        );
+        Some(inventory.problem("HAC-W463", &app.table.path_of("volumes"), message).warning().help(help))
+    };
+    DockerApp::all(inventory).iter().filter_map(check).collect()
 }

@@ -4,4 +4,8 @@
 //! runs one container per node, which `templates/app/hacluster_app.py` releases and supervises.
 
 pub(crate) mod checks;
+pub(crate) mod environment;
+pub(crate) mod image;
+pub(crate) mod operations;
+pub(crate) mod releases;
 pub(crate) mod status;

@@ -19,6 +19,9 @@ struct NodeReport {
     /// The volumes of the image whose data the next start deletes.
     #[serde(default)]
     unmapped_volumes: Vec<String>,
+    /// The URL to which the health check is redirected.
+    #[serde(default)]
+    health_redirect: Option<String>,
 }
 
 fn report_query(app: &DockerApp<'_>) -> String {
@@ -41,6 +44,11 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         let nodes = cluster.hosts.iter().filter(|host| app.runs_on(host));
         let reports: BTreeMap<&str, _> = nodes.map(|host| (host.name.as_str(), read(host))).collect();
         add_app(&mut section, app.name(), &reports);
+        if let Some(url) = reports.values().flatten().find_map(|report| report.health_redirect.as_ref()) {
+            let text =
+                format!("{}: `health` only redirects to {url}; choose a path that returns 200", app.name());
+            section.lines.push(("app", text, LineSeverity::Warning));
+        }
         values.push(json!({ "name": app.name(), "nodes": reports }));
     }
     section.outages.dedup();
@@ -90,6 +98,7 @@ mod tests {
             is_healthy,
             failed_jobs: Vec::new(),
             unmapped_volumes: Vec::new(),
+            health_redirect: None,
         };
         let reports = ["a", "b"].into_iter().zip(nodes.map(|node| node.map(report))).collect();
         let mut section = StatusSection::default();

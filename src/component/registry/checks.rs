@@ -2,6 +2,7 @@
 
 use crate::base::problem::Problem;
 use crate::component::app::checks as app;
+use crate::component::app::environment as app_environment;
 use crate::component::consul::checks as consul;
 use crate::component::docker::checks as docker;
 use crate::component::dr::checks as dr;
@@ -112,6 +113,12 @@ const RULES: &[Rule] = &[
     app::keys_of_other_runtime,
     app::placement,
     app::nomad_replicas,
+    app::builds,
+    app::separate_volumes,
+    app_environment::references,
+    app_environment::port_variable,
+    app_environment::database,
+    app_environment::open_choices,
     consul::datacenters,
     app::cron_schedules,
     edge::routes,

@@ -212,6 +212,7 @@ pub(super) fn offline_apply(model: &TestModel, observed: ObservedState, state_di
         run_timeout: Duration::from_mins(1),
         state_dir,
         bundle: None,
+        delivery: None,
         auto_approve: false,
         fail_fast: false,
         selection: Selection::default(),

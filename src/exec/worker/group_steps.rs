@@ -48,7 +48,10 @@ impl Worker<'_> {
         let mut by_host: BTreeMap<String, Vec<(usize, Vec<usize>)>> = BTreeMap::new();
         for index in indices {
             match self.prepare_late_step(host, *index).await {
-                Ok(host) => by_host.entry(host).or_default().push((*index, Vec::new())),
+                Ok(host) => match self.deliver(&host, *index).await {
+                    Ok(()) => by_host.entry(host).or_default().push((*index, Vec::new())),
+                    Err(why) => outcomes.push((*index, Outcome::Failed { why })),
+                },
                 Err(outcome) => outcomes.push((*index, outcome)),
             }
         }

@@ -19,9 +19,7 @@ pub(crate) mod ledgers;
 mod rollback;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, Mutex};
@@ -36,6 +34,7 @@ use super::batch::revert_timer::{REVERT_SECONDS, confirm_script};
 use super::batch::runner::BatchRunner;
 use super::batch::step_result::{StepResult, failure_message};
 use super::connections::RunConnections;
+use super::delivery::Delivery;
 use super::event::{Event, EventSink, Outcome};
 use super::freshness::ProbeFreshness;
 use super::gather::probe_all;
@@ -46,11 +45,11 @@ use super::mutex::lock;
 use super::schedule::task::Work;
 use super::step_action::StepAction;
 use super::summary::{RunSummary, now};
-use super::upload::Upload;
+use super::upload::upload_file;
 use crate::facts::{Needs, View};
 use crate::plan::ledger::{AppliedCommit, StoreRecord};
 use crate::plan::{Assessment, ObservedState, Planner, Selection};
-use crate::playbook::resource::{BundleFile, Change, FieldChange, is_sensitive_field};
+use crate::playbook::resource::{Change, FieldChange, is_sensitive_field};
 use crate::secrets::Secrets;
 use crate::secrets::redact::redact_value;
 use crate::transport::Connection;
@@ -76,6 +75,7 @@ pub(super) struct Worker<'a> {
     pub selected_hosts: Option<BTreeSet<String>>,
     pub run: String,
     pub bundle: Option<PathBuf>,
+    pub delivery: Option<Arc<dyn Delivery>>,
     pub step_timeout: Duration,
     pub lock: ClusterLock,
     pub journal: Mutex<Journal>,
@@ -93,9 +93,6 @@ pub(super) struct Worker<'a> {
     pub is_stopped: AtomicBool,
     pub sink: Arc<dyn EventSink>,
 }
-
-/// The size of one upload chunk.
-const CHUNK_BYTES: u64 = 4 << 20;
 
 /// The pause before each attempt to connect and confirm a change, in tenths of a second. There are
 /// few attempts because sshd penalizes clients for refused logins.
@@ -310,30 +307,23 @@ impl Worker<'_> {
             for bundle_file in assessment.kind.manage().required_bundle_files(&assessment.change) {
                 let file = bundle.join(&bundle_file.file);
                 if file.is_file() {
-                    self.upload_file(host, &file, &bundle_file).await?;
+                    let link =
+                        self.connections.get(host).ok_or_else(|| format!("{host} is no longer connected"))?;
+                    let report = |progress| {
+                        let what = format!("uploading {}, {progress}", bundle_file.source);
+                        self.sink.event(Event::Progress { host: host.to_owned(), what });
+                    };
+                    upload_file(&link, &file, &bundle_file.file, report).await?;
                 }
             }
         }
         Ok(())
     }
 
-    async fn upload_file(&self, host: &str, file: &Path, bundle_file: &BundleFile) -> Result<(), String> {
-        let read_error = |error: std::io::Error| format!("{}: {error}", file.display());
-        let link = self.connections.get(host).ok_or_else(|| format!("{host} is no longer connected"))?;
-        let mut source = File::open(file).map_err(read_error)?;
-        let total = source.metadata().map_err(read_error)?.len();
-        let (mut upload, mut sent) = (Upload::start(&link, &bundle_file.file).await?, 0);
-        loop {
-            let mut chunk = Vec::new();
-            source.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(read_error)?;
-            if chunk.is_empty() {
-                return upload.finish().await;
-            }
-            sent += chunk.len();
-            upload.send(chunk).await?;
-            let what = format!("uploading {}, {} of {} MiB", bundle_file.source, sent >> 20, total >> 20);
-            self.sink.event(Event::Progress { host: host.to_owned(), what });
-        }
+    /// Uploads the files that a step needs and that the run itself produces.
+    pub(super) async fn deliver(&self, host: &str, index: usize) -> Result<(), String> {
+        let Some(delivery) = &self.delivery else { return Ok(()) };
+        delivery.deliver(&self.planner.resources[index], host, self.connections.all(), &*self.sink).await
     }
 
     /// Confirms the change `id`, whose revert timer started at `armed_at` or slightly later. Fails

@@ -482,6 +482,7 @@ impl<'a> Apply<'a> {
             run_timeout: self.run_timeout,
             state_dir: self.state_dir.clone(),
             bundle: self.bundle.clone(),
+            delivery: None,
             auto_approve: self.auto_approve,
             fail_fast: self.fail_fast,
             selection: self.selection.clone(),

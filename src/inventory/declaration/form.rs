@@ -15,8 +15,10 @@ use crate::inventory::value::invalid::InvalidValue;
 use crate::inventory::value::service_names::{data_key, record_name, registry_host, variable};
 use crate::inventory::value::text::{
     Bucket, Calendar, DnsName, Email, Endpoint, HostOrTag, HostPath, Image, Name, Quantity, Release,
-    SecretName, Size, Text, Url, User, Word,
+    SecretName, SiteName, Size, Text, Url, User, Word,
 };
+use crate::inventory::value::variable_value::VariableValue;
+use crate::inventory::value::volume::VolumeText;
 use crate::inventory::value::{Value, accepts, tried};
 
 /// The parser of a TOML value, with a description of the values that it accepts.
@@ -71,6 +73,7 @@ pub(super) const TYPES: &[Type] = &[
     named::<Cidr>("network"),
     named::<AddressRange>("range"),
     named::<DnsName>("dns_name"),
+    named::<SiteName>("site_name"),
     named::<HostPath>("path"),
     named::<User>("user"),
     named::<Size>("size"),
@@ -87,6 +90,8 @@ pub(super) const TYPES: &[Type] = &[
     named::<Image>("image"),
     named::<Quantity>("quantity"),
     named::<Certificates>("certificates"),
+    named::<VolumeText>("volume"),
+    named::<VariableValue>(VARIABLE_VALUE),
     named::<Scalar>(PARAMETER),
     named::<SecretName>(SECRET),
     named::<SecretName>(GIVEN_SECRET),
@@ -102,6 +107,9 @@ pub(super) const KEY_TYPES: &[(&str, KeyCheck)] =
 
 /// The value of a PostgreSQL parameter, in a table whose keys are the parameter names.
 pub(super) const PARAMETER: &str = "parameter";
+
+/// The value of an environment variable, which can refer to secrets inside its text.
+pub(super) const VARIABLE_VALUE: &str = "variable_value";
 
 /// The type of a secret that hacluster generates if it does not exist.
 pub(super) const SECRET: &str = "secret";

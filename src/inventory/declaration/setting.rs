@@ -4,11 +4,12 @@ use serde_json::{Value as Json, json};
 use toml::de::DeValue;
 
 use super::constraints::Constraints;
-use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, SECRET_REFERENCE, form};
+use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, SECRET_REFERENCE, VARIABLE_VALUE, form};
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
 use crate::inventory::value::choice::unknown_choice;
 use crate::inventory::value::text::HostOrTag;
+use crate::inventory::value::variable_value::{Part, PartKind};
 
 #[derive(Debug, Clone)]
 pub struct Setting {
@@ -110,15 +111,19 @@ impl Setting {
         inherited.unwrap_or_else(|| self.default.clone())
     }
 
-    /// Returns the secret names in `value` if the type is `secret`, or a list or table of `secret`.
+    /// Returns the secret names in `value` if the type is `secret` or `variable_value`, or a list or table of those.
     pub(super) fn secrets<'j>(&self, value: &'j Json) -> Vec<&'j str> {
         let written: Vec<&Json> = match value {
-            _ if self.kind != SECRET => Vec::new(),
+            _ if ![SECRET, VARIABLE_VALUE].contains(&self.kind) => Vec::new(),
             Json::Array(list) => list.iter().collect(),
             Json::Object(table) => table.values().collect(),
             one => vec![one],
         };
-        written.into_iter().filter_map(|one| one.as_str()?.strip_prefix("secret://")).collect()
+        written
+            .into_iter()
+            .filter_map(Json::as_str)
+            .flat_map(|text| Part::names(text, PartKind::Secret))
+            .collect()
     }
 
     /// Returns whether the setting refers to a secret that the user must provide.

@@ -5,10 +5,13 @@ use serde_json::{Value as Json, json};
 
 use crate::inventory::host::Host;
 use crate::inventory::tables::{DeclaredTable, Tables};
+use crate::inventory::value::volume::{Volume, VolumeKind};
 
 /// The first default `node_port`. The defaults end below the `NodePort` and ephemeral port ranges.
 const FIRST_DEFAULT_PORT: u16 = 20_000;
 const DEFAULT_PORT_COUNT: u16 = 10_000;
+/// The directory of the named volumes on a Docker node.
+const VOLUMES_DIR: &str = "/var/lib/hacluster-volumes";
 
 /// An enabled `[[app]]` table of an inventory without Kubernetes.
 #[derive(Debug, Clone)]
@@ -36,6 +39,11 @@ impl<'t> DockerApp<'t> {
 
     pub(crate) fn name(&self) -> &'t str {
         self.table.text("name")
+    }
+
+    /// Returns whether hacluster builds the image from source.
+    pub(crate) fn is_built(&self) -> bool {
+        self.table.values["build"].is_string()
     }
 
     pub(crate) fn is_worker(&self) -> bool {
@@ -67,8 +75,44 @@ impl<'t> DockerApp<'t> {
         variables["node_port"] = json!(self.node_port());
         variables["nodes"] =
             nodes.map(|host| json!({ "name": host.name, "address": host.address })).collect();
+        if !self.is_on_nomad {
+            self.add_volumes(&mut variables);
+        }
         variables
     }
+
+    /// Returns the volumes by mount path.
+    pub(crate) fn volumes(&self) -> impl Iterator<Item = (&'t str, Volume<'t>)> + use<'t> {
+        let volumes = self.table.values["volumes"].as_object().into_iter().flatten();
+        volumes.filter_map(|(target, text)| Some((target.as_str(), Volume::parse(text.as_str()?))))
+    }
+
+    /// Replaces each volume with its directory or export, and lists the named and the read-only ones.
+    fn add_volumes(&self, variables: &mut Json) {
+        let (mut named, mut read_only) = (Vec::new(), Vec::new());
+        for (target, Volume { kind, source, is_read_only }) in self.volumes() {
+            let is_named = kind == VolumeKind::Named;
+            variables["volumes"][target] =
+                json!(if is_named { format!("{VOLUMES_DIR}/{source}") } else { source.to_owned() });
+            named.extend(is_named.then_some(target));
+            read_only.extend(is_read_only.then_some(target));
+        }
+        variables["named_volumes"] = json!(named);
+        variables["read_only_volumes"] = json!(read_only);
+    }
+}
+
+/// Returns the applications, unless the table `app` belongs to an unrelated playbook of the user.
+pub(crate) fn built_in_apps(tables: &Tables) -> Vec<DeclaredTable<'_>> {
+    tables.enabled_tables("app").into_iter().filter(|_| tables.has_built_in("app")).collect()
+}
+
+/// Returns the name and database number of each application that has its own Redis user.
+pub(crate) fn redis_apps(tables: &Tables) -> Json {
+    let user = |app: &DeclaredTable<'_>| {
+        Some(json!({ "name": app.text("name"), "database": app.values["redis_database"].as_u64()? }))
+    };
+    built_in_apps(tables).iter().filter_map(user).collect()
 }
 
 /// Returns the tables of the applications that the Kubernetes ingress serves.

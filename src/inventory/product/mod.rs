@@ -8,6 +8,7 @@ pub(crate) mod defaults;
 pub(crate) mod port_map;
 pub(crate) mod connections;
 pub(crate) mod app;
+pub(crate) mod built_image;
 pub mod cloudflare;
 pub(crate) mod dr;
 pub(crate) mod edge;

@@ -43,6 +43,11 @@ pub(crate) fn host_or_address(text: &str) -> Result<(), InvalidValue> {
     if is_numeric { parse_ipv4(text).map(drop) } else { dns_name(text) }
 }
 
+/// Checks a host name, which may start with the wildcard label `*`.
+pub(crate) fn site_name(text: &str) -> Result<(), InvalidValue> {
+    dns_name(text.strip_prefix("*.").filter(|domain| domain.contains('.')).unwrap_or(text))
+}
+
 pub(crate) fn dns_name(text: &str) -> Result<(), InvalidValue> {
     if let Some((_, rest)) = text.split_once("://") {
         let message = format!("is {}, which is a URL, not a host name", quoted(text));

@@ -18,7 +18,9 @@ pub(crate) mod system_names;
 pub(crate) mod size;
 pub(crate) mod text;
 pub(crate) mod time_zone;
+pub(crate) mod variable_value;
 pub(crate) mod versions;
+pub(crate) mod volume;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

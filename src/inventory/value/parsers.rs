@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
-use minijinja::value::Value;
+use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error, ErrorKind, context};
 
 use super::service_names::parse_quantity;
+use super::variable_value::Part;
+use super::volume::Volume;
 
 pub(crate) fn register(env: &mut Environment<'static>) {
     env.add_filter("url_parts", url_parts);
@@ -33,6 +35,13 @@ pub(crate) fn register(env: &mut Environment<'static>) {
         let parts = text.split_once(":/").filter(|(_, path)| !path.contains(":/"));
         parts.map(|(server, path)| context! { server, path => format!("/{path}") })
     });
+    env.add_filter("volume", |text: &str| Value::from(Serde(Volume::parse(text))));
+    env.add_filter("variable_parts", |value: &Value| {
+        let text = value.as_str().map_or_else(|| serde_json::json!(value).to_string(), str::to_owned);
+        Value::from(Serde(Part::split(&text)))
+    });
+    env.add_filter("kubernetes_text", kubernetes_text);
+    env.add_test("digits", |text: &str| text.parse::<u32>().is_ok());
     env.add_filter("flatten", |lists: Vec<Vec<Value>>| lists.concat());
     env.add_test("hexadecimal", |text: &str, digits: usize| {
         text.len() == digits && text.bytes().all(|byte| byte.is_ascii_hexdigit())
@@ -41,6 +50,13 @@ pub(crate) fn register(env: &mut Environment<'static>) {
         let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-._~:/".contains(c));
         is_plain && (text.starts_with("https://") || text.starts_with("http://"))
     });
+}
+
+/// Escapes text in which Kubernetes would expand `$(NAME)` and `$$`, unless it refers to one of the `variables`.
+fn kubernetes_text(text: &str, variables: Option<Vec<String>>) -> String {
+    let is_reference = variables.into_iter().flatten().any(|name| text.contains(&format!("$({name})")));
+    let needs_escape = !is_reference && (text.contains("$(") || text.contains("$$"));
+    if needs_escape { text.replace('$', "$$") } else { text.to_owned() }
 }
 
 /// Splits a URL, or a bare `HOST:PORT`. A missing part is empty.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::secrets::age::check_recipient;
 
 use super::characters::{check_characters, not_empty, only, quoted};
-use super::dns_name::{dns_name, host_or_address, label};
+use super::dns_name::{dns_name, host_or_address, label, site_name};
 use super::invalid::InvalidValue;
 use super::path::{host_path, local_path, normal};
 use super::schedule::{calendar, cron};
@@ -67,6 +67,8 @@ text! {
     Name, "a name in quotes", label;
     /// A host name with dots, such as `app.example.org`.
     DnsName, "a host name in quotes", dns_name;
+    /// A host name that a web server answers for. `*.example.org` stands for all names one level below a domain.
+    SiteName, "a host name in quotes", site_name, str::to_ascii_lowercase;
     /// A host name, or an IPv4 or IPv6 address.
     HostOrAddress, "a host name or an IP address in quotes", host_or_address, str::to_ascii_lowercase;
     /// A Unix account.

@@ -133,6 +133,10 @@ impl Scope<'_> {
             endpoint["job"] = json!(target.job.get_ref());
             let password = target.password.as_ref().map(|password| self.render(password, &context));
             endpoint["password"] = json!(password.transpose()?);
+            endpoint["labels"] = json!({});
+            for (name, value) in &target.labels {
+                endpoint["labels"][name.get_ref()] = json!(self.render(value, &context)?);
+            }
             endpoints.push(endpoint);
         }
         Ok(endpoints)

@@ -27,6 +27,12 @@ pub struct Command {
     /// sandbox. Set it to false if the guard must query the host's services.
     #[serde(default)]
     pub sandboxed: Option<bool>,
+    /// The managed files that `unless` reads. If this is set, no other earlier step makes the plan uncertain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reads: Option<Vec<String>>,
+    /// A description of the work, which the plan shows. A new version is a pending change instead of drift.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// The template that renders the command's standard input, which may contain secrets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stdin_template: Option<String>,
@@ -40,6 +46,12 @@ pub struct Command {
 }
 
 impl Command {
+    fn done_fields(&self) -> Fields {
+        let mut fields = fields([("done", "yes")]);
+        fields.extend(self.version.clone().map(|version| ("version".to_owned(), version)));
+        fields
+    }
+
     /// Returns the data that is lost, if the command is destructive and has to run on `host`.
     pub fn destroyed_data(&self, host: &Facts) -> Option<&str> {
         self.destroys.as_deref().filter(|_| self.actual_state(host, &View::default()) == ActualState::Absent)
@@ -80,7 +92,7 @@ impl ResourceKind for Command {
     }
 
     fn desired_state(&self) -> Option<Fields> {
-        Some(fields([("done", "yes")]))
+        Some(self.done_fields())
     }
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
@@ -96,7 +108,7 @@ impl ResourceKind for Command {
                 Err(why) => return ActualState::Unreadable(why),
             }
         };
-        if done { ActualState::Fields(fields([("done", "yes")])) } else { ActualState::Absent }
+        if done { ActualState::Fields(self.done_fields()) } else { ActualState::Absent }
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {

@@ -101,10 +101,15 @@ fn find_url_password(line: &str) -> Option<(usize, usize)> {
 /// basic credentials.
 fn find_prefixed_secret(line: &str) -> Option<(usize, usize)> {
     let prefixes = ["AGE-SECRET-KEY-1", "SCRAM-SHA-256$", "Bearer ", "Basic "];
-    let found = prefixes.iter().filter_map(|mark| Some((line.find(mark)?, mark.len())));
-    found.min().map(|(at, length)| {
-        let end =
-            line[at + length..].find([' ', '\t', '"', '\'']).map_or(line.len(), |end| at + length + end);
-        (at, end)
-    })
+    let extent = |at: usize, start: usize| {
+        (at, line[start..].find([' ', '\t', '"', '\'']).map_or(line.len(), |end| start + end))
+    };
+    let found = prefixes.iter().flat_map(|mark| line.match_indices(mark));
+    found.map(|(at, mark)| extent(at, at + mark.len())).filter(|(at, end)| !is_prose(&line[*at..*end])).min()
+}
+
+/// Returns whether `Basic` is followed by a word, as in "Basic HTTP authentication", instead of by credentials.
+fn is_prose(text: &str) -> bool {
+    let is_word = |word: &str| ["http", "auth", "authentication", "realm="].contains(&&*word.to_lowercase());
+    text.strip_prefix("Basic ").is_some_and(|word| is_word(word.trim_end_matches(['.', ',', ':'])))
 }

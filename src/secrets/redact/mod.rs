@@ -114,6 +114,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_credentials_are_hidden_after_basic() {
+        assert_eq!(redact_text("Basic HTTP login failed"), "Basic HTTP login failed");
+        assert!(!redact_text("Basic HTTP login with Basic YTpi").contains("YTpi"));
+    }
+
+    #[test]
     fn secret_looking_values_are_redacted() {
         let hidden = [
             "password = hunter2",

@@ -27,21 +27,28 @@ pub(crate) fn redact_toml(text: &str, is_known_key: KnownKey) -> (String, Vec<Li
     let mut found = Vec::new();
     let mut hidden = Vec::new();
     find_private_keys(text, &mut found);
-    let (mut table, mut redactor) = ("?", Redactor::default());
+    let (mut table, mut redactor, mut is_in_string) = ("?", Redactor::default(), false);
     let mut scan = ListScan { scanned_until: 0, is_terminated: true, is_known_key };
     for (start, line) in line_indices(text) {
         let extent = start..start + line.len();
         if line.trim_start().starts_with('[') {
             table = line.trim().trim_matches(['[', ']']);
         }
-        hidden.extend(
-            find_outside_values(&mut redactor, line).map(|span| start + span.start..start + span.end),
-        );
+        let spans = find_outside_values(&mut redactor, line).map(|span| start + span.start..start + span.end);
+        // Inside a multi-line string, hiding a secret changes the value, so it must be reported.
+        if is_in_string {
+            spans.for_each(|span| push(&mut found, "multi-line string", span));
+        } else {
+            hidden.extend(spans);
+        }
+        let code = if is_in_string { line } else { without_comment(line) };
+        is_in_string ^= (code.matches("\"\"\"").count() + code.matches("'''").count()) % 2 == 1;
         if !line.trim_start().starts_with('#') {
             find_assignments(text, extent.clone(), table, &mut scan, &mut found);
             find_inside_strings(text, extent, &mut found);
         }
     }
+    found.retain(|secret| !has_reference(&text[secret.span.clone()]));
     let mut bytes = text.as_bytes().to_vec();
     for span in found.iter().map(|found| &found.span).chain(&hidden) {
         for byte in &mut bytes[span.clone()] {
@@ -53,6 +60,11 @@ pub(crate) fn redact_toml(text: &str, is_known_key: KnownKey) -> (String, Vec<Li
     // The text is still UTF-8, because only whole characters were replaced.
     let redacted = String::from_utf8(bytes).unwrap_or_default();
     (redacted, found)
+}
+
+/// Returns whether a value takes its secret from a reference, as the value of an environment variable can.
+fn has_reference(value: &str) -> bool {
+    ["${secret:", "${hacluster."].iter().any(|start| value.contains(start))
 }
 
 /// Finds secrets that are not TOML values but would appear in a quoted line: in a comment, or after `:`

@@ -81,6 +81,7 @@ mod quorum_lost;
 mod jump_host;
 mod reachability;
 mod readonly;
+mod real_apps;
 mod rebuilt;
 mod recovery;
 mod redis_standby;
@@ -160,6 +161,7 @@ const OTHERS: &[&[Drill]] = &[
     adopt::DRILLS,
     alter_system::DRILLS,
     apps::DRILLS,
+    real_apps::DRILLS,
     apt_lock::DRILLS,
     backup_copies::DRILLS,
     backup_faults::DRILLS,

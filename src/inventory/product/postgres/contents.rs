@@ -10,6 +10,7 @@ use super::objects::{
     PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSchema, PostgresUser,
 };
 use crate::base::sql::token;
+use crate::inventory::product::app::built_in_apps;
 use crate::inventory::table::Table as _;
 use crate::inventory::tables::Tables;
 
@@ -25,6 +26,8 @@ pub(crate) struct Contents {
     schemas: Vec<PostgresSchema>,
     grants: Vec<PostgresGrant>,
     hba: Vec<PostgresHba>,
+    /// The database of each application, and whether the application is isolated.
+    app_databases: Vec<(String, bool)>,
 }
 
 impl Contents {
@@ -33,6 +36,7 @@ impl Contents {
         let (owner, database) = timescaledb_defaults(tables, instance).unzip();
         let users = postgres.user.iter().filter(|item| item.instance == instance).cloned();
         let databases = postgres.database.iter().filter(|item| item.instance == instance).cloned();
+        let apps = built_in_apps(tables).into_iter().filter(|_| instance == PostgresInstance::Cluster);
         Self {
             instance,
             users: owner.into_iter().chain(users).collect(),
@@ -40,6 +44,9 @@ impl Contents {
             schemas: postgres.schema.iter().filter(|item| item.instance == instance).cloned().collect(),
             grants: postgres.grant.iter().filter(|item| item.instance == instance).cloned().collect(),
             hba: postgres.hba.iter().filter(|item| item.instance == instance).cloned().collect(),
+            app_databases: apps
+                .map(|app| (app.text("database").to_owned(), app.values["isolated"] == true))
+                .collect(),
         }
     }
 
@@ -53,9 +60,28 @@ impl Contents {
             ("session_defaults", self.session_defaults().into()),
             ("extensions", self.databases.iter().flat_map(|database| self.extensions(database)).collect()),
             ("grants", self.grants.iter().map(|grant| self.grant(grant)).collect()),
-            ("hba", self.hba.iter().map(|rule| Value::from(rule.line())).collect()),
+            ("hba", self.hba.iter().map(PostgresHba::line).chain(self.isolation_rules()).collect()),
             ("logins", self.logins().into()),
         ]
+    }
+
+    /// Returns the `pg_hba` rules that keep an isolated application and the others out of each other's databases.
+    /// A grant or schema in the other database makes an exception.
+    fn isolation_rules(&self) -> BTreeSet<String> {
+        let is_declared = |name: &str| self.databases.iter().any(|database| *database.name == *name);
+        let mut rules = BTreeSet::new();
+        for (own, is_isolated) in &self.app_databases {
+            let owner = self.database_owner(own);
+            let Some(user) = self.users.iter().find(|user| *user.name == *owner) else { continue };
+            let usable = self.databases_of(user);
+            let others = self.app_databases.iter().filter(|(other, is_other_isolated)| {
+                (*is_isolated || *is_other_isolated) && is_declared(other) && !usable.contains(&**other)
+            });
+            rules.extend(
+                others.map(|(other, _)| format!("host {} {} all reject", token(other), token(owner))),
+            );
+        }
+        rules
     }
 
     /// Returns each user that can log in, once for each of its databases. The superuser is included for

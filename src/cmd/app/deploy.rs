@@ -1,0 +1,181 @@
+//! `app deploy` and `app rollback`, which change `image` in the inventory and then apply it.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::args::{AppRollbackArgs, DeployArgs};
+use super::history::History;
+use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::replace::replace_file;
+use crate::base::span::line_of;
+use crate::cmd::apply::args::ApplyArgs;
+use crate::cmd::runtime::block_on;
+use crate::cmd::{apply, node};
+use crate::component::app::image::tags::{self, TagState, tagged};
+use crate::component::app::operations::Application;
+use crate::component::app::releases::previous_image;
+use crate::inventory::Inventory;
+use crate::inventory::product::app::{DockerApp, built_in_apps};
+use crate::inventory::tables::DeclaredTable;
+use crate::report::error::{Exit, Failure, Reason};
+use crate::report::ui::Ui;
+use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::options::Globals;
+use crate::workspace::secrets_access::SecretsAccess;
+
+pub(super) fn deploy(ui: &Ui, globals: &Globals, args: &DeployArgs) -> Result<Exit, Failure> {
+    let secrets_access = if args.version.is_some() { SecretsAccess::Skip } else { SecretsAccess::IfReadable };
+    let workspace = Workspace::load(globals, secrets_access)?;
+    let app = Application::find(&workspace, &args.app.name)?;
+    let (name, current) = (app.name(), app.table.text("image"));
+    let image = match &args.version {
+        Some(version) => Some(with_version(current, version)),
+        None if app.table.values["build"].is_string() => None,
+        None => {
+            Some(block_on(current_build_of_tag(ui, &workspace, name))??.unwrap_or_else(|| current.to_owned()))
+        }
+    };
+    let options =
+        ApplyArgs { auto_approve: args.auto_approve, ..ApplyArgs::for_command(format!("app deploy {name}")) };
+    let exit = release(ui, globals, &workspace.inventory, &app, image.as_deref(), &options)?;
+    if exit == Exit::Error {
+        ui.note(&format!(
+            "If the release itself failed, `hacluster app rollback {name}` returns to the previous image."
+        ));
+    }
+    Ok(exit)
+}
+
+pub(super) fn rollback(ui: &Ui, globals: &Globals, args: &AppRollbackArgs) -> Result<Exit, Failure> {
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    let app = Application::find(&workspace, &args.app.name)?;
+    let (name, desired) = (app.name(), app.table.text("image"));
+    let releases =
+        History::read(ui, &workspace, std::slice::from_ref(&app))?.pop().unwrap_or_default().releases();
+    // An image that could not be pulled or built has no release, so the running image is the previous one.
+    let running = releases.iter().rfind(|release| release.ok).map(|release| &*release.image);
+    let is_unreleased = releases.last().is_some_and(|latest| latest.image != desired);
+    let image = if is_unreleased { running } else { previous_image(&releases) }.ok_or_else(|| {
+        Failure::new(Reason::Usage, format!("{name} has no earlier release"))
+            .hint(format!("name a version with `hacluster app deploy {name} VERSION`"))
+    })?;
+    if is_unreleased {
+        ui.note(&format!("{desired} was not released, so this returns to the running image. Repeat the command for the one before."));
+    }
+    let options = ApplyArgs {
+        auto_approve: args.auto_approve,
+        ..ApplyArgs::for_command(format!("app rollback {name}"))
+    };
+    release(ui, globals, &workspace.inventory, &app, Some(image), &options)
+}
+
+/// Returns `version` if it is an image, and otherwise `image` with that tag.
+fn with_version(image: &str, version: &str) -> String {
+    if tagged(version).contains([':', '/']) {
+        return version.to_owned();
+    }
+    let image = tagged(image);
+    let repository =
+        image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |(name, _)| name);
+    format!("{repository}:{version}")
+}
+
+/// Returns the image with the digest that its tag now has, unless all Docker nodes have that build.
+async fn current_build_of_tag(ui: &Ui, workspace: &Workspace, name: &str) -> Result<Option<String>, Failure> {
+    let apps = DockerApp::standalone(&workspace.inventory);
+    let Some(app) = apps.iter().find(|app| app.name() == name) else { return Ok(None) };
+    let mut needs = BTreeMap::new();
+    tags::add_needs(workspace, &mut needs);
+    let names: Vec<&str> = needs.keys().map(String::as_str).collect();
+    let (reached, observed) = connect::connect_and_observe(ui, workspace, &names, &needs).await?;
+    let (state, image) = (TagState::read(app, workspace, &observed.facts), app.table.text("image"));
+    let any_node = || observed.facts.keys().next().filter(|_| image.contains('@'));
+    let Some(node) = state.digests.first().map(|(_, node)| node).or_else(any_node) else { return Ok(None) };
+    let digest = tags::resolve(workspace, app, node, &connect::probers_for(&reached).ok).await;
+    let digest =
+        digest.map_err(|why| Failure::on_host(node, format!("cannot look up {}: {why}", tagged(image))))?;
+    let is_current = !image.contains('@') && state.has(&digest) && !state.has_different_builds();
+    Ok((!is_current).then(|| format!("{}@{digest}", tagged(image))))
+}
+
+/// Sets or removes `image` for `app` and the applications that share its image, and applies the inventory. The edit is
+/// undone if the run does not start.
+fn release(
+    ui: &Ui,
+    globals: &Globals,
+    inventory: &Inventory,
+    app: &Application<'_>,
+    image: Option<&str>,
+    options: &ApplyArgs,
+) -> Result<Exit, Failure> {
+    let file = &globals.file;
+    let file_error =
+        |error| Failure::new(Reason::Internal, format!("cannot edit {}: {error}", file.display()));
+    // The inventory's own text has its comments redacted, but the same offsets.
+    let original = plain_file::read_text(file, MAX_FILE_BYTES).map_err(file_error)?;
+    let mut apps = built_in_apps(inventory);
+    apps.retain(|other| other.text("image") == app.table.text("image"));
+    let mut text = original.clone();
+    for other in apps.iter().rev() {
+        if let Some((span, replacement)) = image_edit(inventory, other, &original, image)? {
+            text.replace_range(span, &replacement);
+        }
+    }
+    if text == original {
+        return apply::run(ui, globals, options);
+    }
+    node::write_inventory(inventory, file, &text, "with this version")?;
+    let names = apps.iter().map(|app| app.text("name")).collect::<Vec<_>>().join(", ");
+    let version = image.unwrap_or("the current source");
+    ui.print(&format!("{} now names {version} for {names}.\n", file.display()))?;
+    apply::run(ui, globals, options).or_else(|failure| {
+        replace_file(file, &original).map_err(file_error)?;
+        Err(failure.hint(format!("{} has its previous version again", file.display())))
+    })
+}
+
+/// Returns the replacement in `text` that gives `app` this `image`, or removes its `image`.
+fn image_edit(
+    inventory: &Inventory,
+    app: &DeclaredTable<'_>,
+    text: &str,
+    image: Option<&str>,
+) -> Result<Option<(Range<usize>, String)>, Failure> {
+    let written = |key: &str| inventory.written(&app.path_of(key)).map(|location| location.resolved());
+    let is_pinned = written("image").is_some();
+    let Some(location) = written("image").or_else(|| written("build")) else { return Ok(None) };
+    if (is_pinned && image == Some(app.text("image"))) || (!is_pinned && image.is_none()) {
+        return Ok(None);
+    }
+    if !Arc::ptr_eq(&location.source, inventory.source()) {
+        let message =
+            format!("cannot change the image of {}: other environments share {location}", app.text("name"));
+        return Err(Failure::new(Reason::Usage, message)
+            .hint(format!("set `image` of this application in {}", inventory.source().name)));
+    }
+    let line = line_of(text, location.span.start);
+    let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    Ok(Some(match image.map(toml_edit::Value::from) {
+        Some(image) if is_pinned => (location.span, image.to_string()),
+        // The keys have the same length, so the new line is aligned like `build`.
+        Some(image) => {
+            let key = text[line.start..location.span.start].replacen("build", "image", 1);
+            (line.start..line.start, format!("{key}{image}{newline}"))
+        }
+        None => (line, String::new()),
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_is_a_tag_or_an_image() {
+        assert_eq!(with_version("r:5000/a:1@sha256:0", "2"), "r:5000/a:2");
+        assert_eq!(with_version("r:5000/a@sha256:0", "2@sha256:1"), "r:5000/a:2@sha256:1");
+        assert_eq!(with_version("a:1", "b:2"), "b:2");
+    }
+}

@@ -1,0 +1,137 @@
+//! `app list` and `app releases`.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde_json::json;
+
+use crate::cmd::runtime::block_on;
+use crate::component::app::operations::Application;
+use crate::component::app::releases::{self, Release};
+use crate::component::pgbackrest::cluster_zone;
+use crate::facts::Needs;
+use crate::inventory::declaration::constraints::Runtime;
+use crate::report::error::{Exit, Failure, Reason};
+use crate::report::sanitize::sanitize_line;
+use crate::report::table::format_table;
+use crate::report::ui::Ui;
+use crate::workspace::Workspace;
+use crate::workspace::connection::connect;
+use crate::workspace::state_dir::recorded_runs;
+
+/// The releases of one application.
+#[derive(Debug, Default)]
+pub(super) struct History {
+    /// The releases of each node that reported them. The journals of this machine have an empty name.
+    by_node: BTreeMap<String, Vec<Release>>,
+    /// The nodes whose releases could not be read.
+    unknown: Vec<String>,
+}
+
+impl History {
+    pub(super) fn read(
+        ui: &Ui,
+        workspace: &Workspace,
+        apps: &[Application<'_>],
+    ) -> Result<Vec<Self>, Failure> {
+        if apps.iter().any(|app| app.runtime != Runtime::Docker) {
+            let runs = recorded_runs(&workspace.file, workspace.name())?;
+            let of_app =
+                |app: &Application<'_>| [(String::new(), releases::from_journals(&runs, app.name()))].into();
+            return Ok(apps.iter().map(|app| Self { by_node: of_app(app), unknown: Vec::new() }).collect());
+        }
+        let mut needs = BTreeMap::<String, Needs>::new();
+        for app in apps {
+            for node in &app.nodes {
+                needs.entry((*node).to_owned()).or_default().queries.insert(app.releases_query());
+            }
+        }
+        let observed = block_on(connect::observe_hosts(ui, workspace, &needs))??;
+        let of_app = |app: &Application<'_>| {
+            let mut history = Self::default();
+            for node in app.nodes.iter().map(|node| (*node).to_owned()) {
+                let output = observed
+                    .facts
+                    .get(&node)
+                    .and_then(|facts| facts.query_outputs.get(&app.releases_query())?.present());
+                match output.and_then(|output| serde_json::from_str(output).ok()) {
+                    Some(releases) => drop(history.by_node.insert(node, releases)),
+                    None => history.unknown.push(node),
+                }
+            }
+            history
+        };
+        Ok(apps.iter().map(of_app).collect())
+    }
+
+    pub(super) fn releases(&self) -> Vec<Release> {
+        releases::merge(self.by_node.values().cloned())
+    }
+
+    /// Returns the nodes by the image of their latest successful release.
+    fn current(&self) -> BTreeMap<&str, Vec<&str>> {
+        let mut current = BTreeMap::<_, Vec<_>>::new();
+        for (node, releases) in &self.by_node {
+            if let Some(release) = releases.iter().rfind(|release| release.ok) {
+                current
+                    .entry(&*release.image)
+                    .or_default()
+                    .extend(Some(&**node).filter(|node| !node.is_empty()));
+            }
+        }
+        current
+    }
+
+    /// Warns about the nodes that did not report, and returns the exit status.
+    fn report_unknown(&self, ui: &Ui, name: &str) -> Exit {
+        if self.unknown.is_empty() {
+            return Exit::Clean;
+        }
+        let nodes = self.unknown.join(", ");
+        ui.print_error(&format!("warning: cannot read the releases of {name} on {nodes}, which is unreachable or needs `hacluster apply`"));
+        Exit::Unreachable
+    }
+}
+
+pub(super) fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
+    let (apps, mut rows, mut exit) = (Application::all(workspace), Vec::new(), Exit::Clean);
+    for (app, history) in apps.iter().zip(History::read(ui, workspace, &apps)?) {
+        let (name, current) = (app.name(), history.current());
+        let names = app.table.texts("names").into_iter().filter(|_| app.table.values["worker"] != true);
+        let urls: Vec<String> =
+            names.map(|host| format!("https://{host}{}", app.table.text("path"))).collect();
+        ui.json(&json!({ "type": "app", "name": name, "released": current, "unknown": history.unknown, "urls": urls }))?;
+        let row = |image: &str, nodes: &[&str]| {
+            vec![name.to_owned(), sanitize_line(image), nodes.join(","), urls.join(" ")]
+        };
+        rows.extend(current.iter().map(|(image, nodes)| row(image, nodes)));
+        rows.extend(current.is_empty().then(|| row("-", &[])));
+        exit = exit.max(history.report_unknown(ui, name));
+    }
+    let table = format_table(&["APP", "RELEASED", "NODES", "URL"], &rows);
+    ui.print(if apps.is_empty() { "The inventory has no applications." } else { &table })?;
+    Ok(exit)
+}
+
+pub(super) fn releases(ui: &Ui, workspace: &Workspace, name: &str) -> Result<Exit, Failure> {
+    let history =
+        History::read(ui, workspace, &[Application::find(workspace, name)?])?.pop().unwrap_or_default();
+    let zone = cluster_zone(workspace.inventory.cluster.timezone.as_deref());
+    let zone = zone.map_err(|message| Failure::new(Reason::Usage, message))?;
+    let (releases, current, mut rows) = (history.releases(), history.current(), Vec::new());
+    for (index, Release { time, image, ok }) in releases.iter().enumerate() {
+        let is_latest = !releases[index + 1..].iter().any(|later| later.ok && later.image == *image);
+        let result = match ok {
+            true if is_latest && current.contains_key(&**image) => "current",
+            true => "replaced",
+            false => "failed",
+        };
+        let time = Timestamp::from_second(*time).unwrap_or_default();
+        ui.json(&json!({ "type": "release", "app": name, "time": time.to_string(), "image": image, "result": result }))?;
+        let time = time.to_zoned(zone.clone()).strftime("%F %T %Z").to_string();
+        rows.push(vec![time, sanitize_line(image), result.to_owned()]);
+    }
+    let table = format_table(&["TIME", "IMAGE", "RESULT"], &rows);
+    ui.print(if rows.is_empty() { "No release is recorded." } else { &table })?;
+    Ok(history.report_unknown(ui, name))
+}

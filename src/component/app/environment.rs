@@ -1,0 +1,150 @@
+//! Validation of the database, the logins and the variables that an application receives.
+
+use crate::base::problem::Problem;
+use crate::inventory::product::app::built_in_apps;
+use crate::inventory::product::postgres::objects::PostgresInstance;
+use crate::inventory::tables::DeclaredTable;
+use crate::inventory::value::variable_value::{Part, PartKind};
+use crate::inventory::{Inventory, nearest};
+
+const CODE: &str = "HAC-E461";
+const DATABASE_VALUES: [&str; 8] = [
+    "DATABASE_URL",
+    "DATABASE_DIRECT_URL",
+    "DATABASE_READ_URL",
+    "DATABASE_HOST",
+    "DATABASE_PORT",
+    "DATABASE_NAME",
+    "DATABASE_USER",
+    "DATABASE_PASSWORD",
+];
+const REDIS_VALUES: [&str; 5] =
+    ["REDIS_HOST", "REDIS_PORT", "REDIS_USERNAME", "REDIS_PASSWORD", "REDIS_DATABASE"];
+
+fn count_nodes(inventory: &Inventory, role: &str) -> usize {
+    inventory.hosts().iter().filter(|host| host.has(role)).count()
+}
+
+/// Returns the names that `${hacluster.NAME}` can have. `templates/app/environment.j2` computes the values.
+fn given_names(inventory: &Inventory, app: &DeclaredTable<'_>) -> Vec<&'static str> {
+    let mut names = vec!["CLUSTER_CA_FILE"];
+    names.extend((app.values["worker"] != true).then_some("PORT"));
+    names.extend(DATABASE_VALUES.iter().filter(|_| app.values["database"].is_string()));
+    let redis_nodes = count_nodes(inventory, "redis");
+    if redis_nodes > 0 && (app.values["isolated"] != true || !app.values["redis_database"].is_null()) {
+        names.extend(REDIS_VALUES);
+        names.extend_from_slice(match (count_nodes(inventory, "sentinel"), redis_nodes) {
+            (0, 1) => &["REDIS_URL"],
+            (0, _) => &["REDIS_URLS"],
+            _ => &["REDIS_SENTINELS", "REDIS_MASTER_NAME"],
+        });
+    }
+    if app.values["otlp_endpoint"].is_string() || inventory.has_built_in("traces") {
+        names.extend(["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_SERVICE_NAME"]);
+    }
+    names
+}
+
+/// Rejects a reference to a value that the application does not get, and warns about text that looks like one.
+pub(crate) fn references(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for app in built_in_apps(inventory) {
+        let variables = app.values["env"].as_object().into_iter().flatten();
+        for (variable, text) in variables.filter_map(|(name, value)| Some((name, value.as_str()?))) {
+            if !text.contains("${") {
+                continue;
+            }
+            let (path, given) = (app.path_of(&format!("env.{variable}")), given_names(inventory, &app));
+            if let Some(name) = Part::names(text, PartKind::Given).find(|name| !given.contains(name)) {
+                let message = format!("hacluster gives the application no value named {name}");
+                problems.push(inventory.problem(CODE, &path, message).help(missing_value_hint(name, &given)));
+            } else if let Some(name) = given.iter().find(|name| text.contains(&format!("${{{name}}}"))) {
+                let message = format!("${{{name}}} reaches the application as literal text");
+                let help = format!("for the value, write ${{hacluster.{name}}}");
+                problems.push(inventory.problem("HAC-W464", &path, message).warning().help(help));
+            }
+        }
+    }
+    problems
+}
+
+fn missing_value_hint(name: &str, given: &[&str]) -> String {
+    if DATABASE_VALUES.contains(&name) {
+        return "set `database` in this [[app]]".to_owned();
+    }
+    if name.starts_with("REDIS_") && !given.contains(&"REDIS_HOST") {
+        return "set redis_database = 1 in this [[app]], and enable [redis]".to_owned();
+    }
+    match nearest(name, given.iter().copied()) {
+        Some(near) => format!("did you mean ${{hacluster.{near}}}?"),
+        None => format!("choose from {}", given.join(", ")),
+    }
+}
+
+/// Warns if the variable `PORT` tells the application to listen on another port than requests are sent to.
+pub(crate) fn port_variable(inventory: &Inventory) -> Vec<Problem> {
+    let check = |app: &DeclaredTable<'_>| {
+        let (value, port) = (&app.values["env"]["PORT"], app.port("port")?);
+        let written = value.as_u64().or_else(|| value.as_str()?.parse().ok())?;
+        let message = format!("PORT is {written}, but requests are sent to the port {port}");
+        let problem = inventory.problem("HAC-W464", &app.path_of("env.PORT"), message).warning();
+        (written != u64::from(port) && app.values["worker"] != true)
+            .then(|| problem.help(format!("set port = {written}, which also sets PORT")))
+    };
+    built_in_apps(inventory).iter().filter_map(check).collect()
+}
+
+/// Requires a database of the cluster whose owner can log in with a password.
+pub(crate) fn database(inventory: &Inventory) -> Vec<Problem> {
+    let postgres = &inventory.postgres;
+    let check = |app: &DeclaredTable<'_>| {
+        let name = app.values["database"].as_str()?;
+        let problem = |message: String| inventory.problem("HAC-E098", &app.path_of("database"), message);
+        let mut named = postgres.database.iter().filter(|database| *database.name == *name);
+        let is_other_instance = named.clone().next().is_some()
+            || (inventory.has_built_in("timescaledb") && inventory.setting("timescaledb.database")? == name);
+        let Some(database) = named.find(|database| database.instance == PostgresInstance::Cluster) else {
+            return Some(if is_other_instance {
+                problem("this database belongs to the TimescaleDB instance, but `database` names one of the cluster".to_owned())
+                    .help("remove the line, and build the URL in `env` with ${secret://NAME|url} for the password")
+            } else {
+                problem("the inventory has no database with this name".to_owned())
+                    .help("add [[postgres.database]] with that name and an owner")
+            });
+        };
+        let owner = postgres.user.iter().find(|user| user.name == database.owner);
+        let has_own_url = ["env", "secrets"].iter().any(|key| !app.values[key]["DATABASE_URL"].is_null());
+        let can_log_in = owner.map_or(*database.owner != *"postgres", |owner| owner.login);
+        (!can_log_in && !has_own_url).then(|| {
+            let message = format!(
+                "the application gets no working login, because the owner of {name} is {}",
+                database.owner
+            );
+            let problem = inventory.problem("HAC-W465", &app.path_of("database"), message).warning();
+            problem.help("add a [[postgres.user]], and make it the `owner` of the database")
+        })
+    };
+    built_in_apps(inventory).iter().filter_map(check).collect()
+}
+
+/// Warns about the choices that an application has left to a default which is kept for compatibility.
+pub(crate) fn open_choices(inventory: &Inventory) -> Vec<Problem> {
+    let apps = built_in_apps(inventory);
+    let is_unset =
+        |app: &DeclaredTable<'_>, key: &str| app.values.get(key).is_some_and(serde_json::Value::is_null);
+    let gets_pool = |app: &&DeclaredTable<'_>| {
+        let has_cluster_env = !inventory.k3s.enabled.on() || app.values["cluster_env"] == true;
+        has_cluster_env && app.values["database"].is_string() && inventory.has_built_in("pgbouncer")
+    };
+    let pooled = apps.iter().filter(gets_pool).filter(|app| is_unset(app, "pool")).map(|app| {
+        let message = "DATABASE_URL leads through PgBouncer, with which some drivers fail at random, such as Go's lib/pq";
+        let problem = inventory.problem("HAC-W461", &app.path_of("database"), message).warning();
+        problem.help("set pool = false for direct connections, or pool = true if the application supports transaction pooling")
+    });
+    let shared = apps.iter().find(|app| apps.len() > 1 && is_unset(app, "isolated")).map(|app| {
+        let message = format!("{} is not isolated from the other applications", app.text("name"));
+        let problem = inventory.problem("HAC-W462", &app.path_of("name"), message).warning();
+        problem.help("in each [[app]], set isolated = true, with `redis_database` if it uses Redis, or isolated = false")
+    });
+    pooled.chain(shared).collect()
+}

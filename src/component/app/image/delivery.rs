@@ -1,0 +1,204 @@
+//! Brings a built image to a node, just before the step that loads it.
+//!
+//! Builds are not reproducible, so an image is built only if no reachable node has it. The archives pass through this
+//! machine, because nodes cannot log in to each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use futures_util::future::{BoxFuture, join_all};
+use tokio::sync::Mutex;
+
+use super::engine::{Engine, StoredImage};
+use crate::exec::{Delivery, Event, EventSink, upload_file};
+use crate::inventory::product::app::DockerApp;
+use crate::playbook::expand::Resource;
+use crate::transport::Connection;
+use crate::workspace::Workspace;
+use crate::workspace::build::Build;
+use crate::workspace::state_dir::inventory_state_dir;
+
+type Links = BTreeMap<String, Arc<Connection>>;
+
+#[derive(Debug)]
+pub(crate) struct ImageDelivery {
+    builds: Vec<Build>,
+    /// The nodes that run an application or build one.
+    holders: BTreeSet<String>,
+    /// The nodes on which releases remove old images.
+    app_nodes: BTreeSet<(String, String)>,
+    /// The local directory of this run's archives.
+    directory: PathBuf,
+    progress: Mutex<Progress>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    /// The origin of each image and architecture, or the reason why there is none.
+    origins: BTreeMap<(String, String), Result<StoredImage, String>>,
+    archives: BTreeSet<PathBuf>,
+    /// The pairs of node and image that are uploaded.
+    uploaded: BTreeSet<(String, String)>,
+}
+
+impl Delivery for ImageDelivery {
+    fn deliver<'a>(
+        &'a self,
+        resource: &'a Resource,
+        host: &'a str,
+        links: Links,
+        sink: &'a dyn EventSink,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        let is_load = resource.playbook == "app-docker" && resource.step == "built-image";
+        let build = self.builds.iter().find(|build| is_load && resource.item.as_deref() == Some(&build.app));
+        Box::pin(async move {
+            match build {
+                Some(build) => self.send(build, host, &links, sink).await,
+                None => Ok(()),
+            }
+        })
+    }
+}
+
+impl ImageDelivery {
+    pub(crate) fn new(workspace: &Workspace) -> Self {
+        let mut app_nodes = BTreeSet::new();
+        for app in DockerApp::standalone(&workspace.inventory) {
+            let nodes = workspace.hosts.iter().filter(|host| app.runs_on(host));
+            app_nodes.extend(nodes.map(|host| (host.name.clone(), app.table.text("image").to_owned())));
+        }
+        Self {
+            builds: workspace.builds.clone(),
+            holders: workspace.names_with_role("docker").into_iter().map(str::to_owned).collect(),
+            app_nodes,
+            directory: inventory_state_dir(&workspace.file).join(format!("images-{}", std::process::id())),
+            progress: Mutex::default(),
+        }
+    }
+
+    async fn send(
+        &self,
+        build: &Build,
+        host: &str,
+        links: &Links,
+        sink: &dyn EventSink,
+    ) -> Result<(), String> {
+        let report = |what: String| sink.event(Event::Progress { host: host.to_owned(), what });
+        let link = links.get(host).ok_or_else(|| format!("{host} is no longer connected"))?;
+        let (image, key) = (&build.image, (host.to_owned(), build.image.clone()));
+        let (architecture, present) = node(host, link).inventory().await?;
+        let mut progress = self.progress.lock().await;
+        let origin = match progress.origins.get(&(image.clone(), architecture.clone())) {
+            Some(known) => known.clone(),
+            None => self.find_or_build(build, &architecture, links, &report).await,
+        };
+        progress.origins.insert((image.clone(), architecture.clone()), origin.clone());
+        let origin = origin?;
+        if origin.engine.location() == host || progress.uploaded.contains(&key) {
+            return Ok(());
+        }
+        let (shared, tag) = (origin.shared_layers(&present), image.rsplit(':').next().unwrap_or_default());
+        let archive = self.file(&format!("{tag}-{architecture}-{shared}.tar.gz"))?;
+        if !progress.archives.contains(&archive) {
+            report(format!("exporting {image} from {}", origin.engine.location()));
+            origin.export(shared, &archive).await.map_err(|why| format!("cannot export {image}: {why}"))?;
+            progress.archives.insert(archive.clone());
+        }
+        drop(progress);
+        let name = format!("image-{tag}.tar.gz");
+        upload_file(link, &archive, &name, |sent| report(format!("uploading {image}, {sent}"))).await?;
+        self.progress.lock().await.uploaded.insert(key);
+        let (total, size) =
+            (origin.layers.len(), fs::metadata(&archive).map_or(0, |file| file.len()).div_ceil(1024));
+        let from = origin.engine.location();
+        let text = format!(
+            "Sent {} of {total} layers of {image} from {from} to {host} ({size} KiB).",
+            total - shared
+        );
+        sink.event(Event::Note { text });
+        Ok(())
+    }
+
+    async fn find_or_build(
+        &self,
+        build: &Build,
+        architecture: &str,
+        links: &Links,
+        report: &(dyn Fn(String) + Sync),
+    ) -> Result<StoredImage, String> {
+        let Build { app, image, .. } = build;
+        let nodes = links.iter().filter(|(name, _)| self.holders.contains(*name));
+        let nodes: Vec<Engine> = nodes.map(|(name, link)| node(name, link)).collect();
+        let copies = join_all(nodes.iter().map(|engine| engine.find(image))).await;
+        if let Some(copy) = copies.into_iter().flatten().find(|copy| copy.architecture == architecture) {
+            return Ok(copy);
+        }
+        let (context, _) = build.source.as_ref().ok().filter(|(_, current)| current == image).ok_or_else(|| {
+            format!("no reachable node has {image}; `hacluster app deploy {app}` builds the current source instead")
+        })?;
+        let engine = match &build.builder {
+            Some(name) => node(
+                name,
+                links.get(name).ok_or_else(|| format!("{name}, which builds {app}, is unreachable"))?,
+            ),
+            None => Engine::local().await?,
+        };
+        engine.wait_until_running().await?;
+        report(format!("building {image} on {}", engine.location()));
+        let (archive, files) = (self.file("context.tar")?, context.clone());
+        let path = archive.clone();
+        let tag =
+            tokio::task::spawn_blocking(move || files.write_archive(&path).and_then(|()| files.tag())).await;
+        if !image.ends_with(&tag.map_err(|error| error.to_string())??) {
+            return Err(format!("the source of {app} has changed since the plan; run the command again"));
+        }
+        let failed = |why| {
+            format!("{why}\nthe build of {app} on {} failed, so nothing was released", engine.location())
+        };
+        engine.build(image, architecture, context, &archive).await.map_err(failed)?;
+        self.check_build(build, architecture, &engine).await
+    }
+
+    /// Returns the new image if it fits the nodes, and removes the builder's earlier ones.
+    async fn check_build(
+        &self,
+        build: &Build,
+        architecture: &str,
+        engine: &Engine,
+    ) -> Result<StoredImage, String> {
+        let Build { app, image, .. } = build;
+        let built = engine.find(image).await.ok_or_else(|| format!("the build of {app} stored no image"))?;
+        if built.architecture != architecture {
+            engine.remove(image).await?;
+            return Err(format!(
+                "the image of {app} is for {}, but the node runs {architecture}; use a base image for that architecture, without --platform in FROM",
+                built.architecture
+            ));
+        }
+        if !self.app_nodes.contains(&(engine.location().to_owned(), image.clone())) {
+            let kept: Vec<&str> = self.builds.iter().map(|build| &*build.image).collect();
+            engine.prune(image, &kept).await?;
+        }
+        Ok(built)
+    }
+
+    fn file(&self, name: &str) -> Result<PathBuf, String> {
+        let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.directory);
+        created.map_err(|error| format!("cannot create {}: {error}", self.directory.display()))?;
+        Ok(self.directory.join(name))
+    }
+}
+
+impl Drop for ImageDelivery {
+    fn drop(&mut self) {
+        // The directory exists only if an image was sent.
+        let _ = fs::remove_dir_all(&self.directory);
+    }
+}
+
+fn node(name: &str, link: &Arc<Connection>) -> Engine {
+    Engine::Node { name: name.to_owned(), link: Arc::clone(link) }
+}

@@ -1,0 +1,72 @@
+//! The source of a container's volume: a name, a directory of the node or an NFS export, optionally with `:ro`.
+
+use serde::Serialize;
+
+use super::characters::{check_characters, quoted};
+use super::invalid::InvalidValue;
+use super::{Value, read_text};
+use crate::inventory::reader::{Node, Reader};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum VolumeKind {
+    Named,
+    Directory,
+    Export,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub(crate) struct Volume<'t> {
+    pub(crate) kind: VolumeKind,
+    pub(crate) source: &'t str,
+    pub(crate) is_read_only: bool,
+}
+
+impl<'t> Volume<'t> {
+    pub(crate) fn parse(text: &'t str) -> Self {
+        let read_only = text.strip_suffix(":ro");
+        let source = read_only.or_else(|| text.strip_suffix(":rw")).unwrap_or(text);
+        let kind = match source {
+            _ if source.starts_with('/') => VolumeKind::Directory,
+            _ if source.matches(":/").count() == 1 => VolumeKind::Export,
+            _ => VolumeKind::Named,
+        };
+        Self { kind, source, is_read_only: read_only.is_some() }
+    }
+
+    fn is_valid(&self) -> bool {
+        let is_name = self.source.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && self.source.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+        match self.kind {
+            VolumeKind::Named => is_name,
+            VolumeKind::Directory => !self.source.contains(":/"),
+            VolumeKind::Export => !self.source.contains("://"),
+        }
+    }
+}
+
+/// The text of a valid [`Volume`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+pub(crate) struct VolumeText(String);
+
+impl Value for VolumeText {
+    const EXPECTS: &'static str = "a volume in quotes, such as \"uploads\"";
+
+    fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+        read_text(value, path, reader, |text| {
+            check_characters(text)?;
+            if Volume::parse(text).is_valid() {
+                return Ok(Self(text.to_owned()));
+            }
+            let message = format!("is {}, which is not a volume", quoted(text));
+            Err(InvalidValue::new("HAC-E030", message).help(
+                "use a name such as \"uploads\", a directory such as \"/srv/uploads\", or an NFS export such as \"nas:/mnt/uploads\"",
+            ))
+        })
+    }
+
+    fn placeholder() -> Self {
+        Self(String::new())
+    }
+}

@@ -1,0 +1,194 @@
+//! Tests of what an application receives on each runtime: variables, logins, volumes and process options.
+
+use hacluster::base::problem::Problem;
+use hacluster::component::k3s::manifest::Manifest;
+use hacluster::component::nomad::job::NomadJob;
+use hacluster::inventory;
+use serde_json::{Value as Json, json};
+
+use super::Cluster;
+use crate::cli::VALID_INVENTORY;
+
+const DATABASES: &str = r#"
+[pgbouncer]
+[redis]
+[[postgres.user]]
+name = "web"
+[[postgres.database]]
+name = "web"
+owner = "web"
+[[postgres.user]]
+name = "wiki"
+[[postgres.database]]
+name = "wiki"
+owner = "wiki"
+"#;
+const DOCKER: &str = "[docker]\n";
+const NOMAD: &str = "[docker]\n[nomad]\nservers = ['node1']\n";
+const KUBERNETES: &str =
+    "[k3s]\n[metallb]\n[ingress]\ncertificate = 'self-signed'\nhostnames = ['www.example.org']\n";
+
+fn text(runtime: &str, app: &str) -> String {
+    let vip = if runtime == KUBERNETES { "[vip]\ningress = '192.168.15.100'" } else { "[vip]" };
+    let base = VALID_INVENTORY.replace("[vip]", vip);
+    format!("{base}{DATABASES}{runtime}[[app]]\nname = 'web'\nimage = 'a/b:1'\n{app}\n")
+}
+
+fn cluster(runtime: &str, app: &str) -> Cluster {
+    let parsed = inventory::parse("cluster.toml", text(runtime, app).as_bytes());
+    Cluster::from_inventory(parsed.unwrap_or_else(|problems| panic!("{problems}")))
+}
+
+/// Returns the codes of the errors and warnings about the applications.
+fn codes(runtime: &str, app: &str) -> Vec<&'static str> {
+    let text = text(runtime, app);
+    let problems = inventory::parse("cluster.toml", text.as_bytes());
+    let problems = problems.map_or_else(|problems| problems.0, |inventory| inventory.warnings().to_vec());
+    let is_about_app = |problem: &&Problem| problem.location().span.start > text.find("[[app]]").unwrap();
+    problems.iter().filter(is_about_app).map(|problem| problem.code).collect()
+}
+
+fn release(cluster: &Cluster) -> Json {
+    serde_json::from_str(&cluster.file_text("node1/file:/etc/hacluster/apps/web.json")).unwrap()
+}
+
+fn objects(app: &str) -> String {
+    let kind = cluster(KUBERNETES, app).resolved_kind("cluster/manifest:web", |_| ());
+    kind.downcast::<Manifest>().unwrap().text.as_ref().unwrap().expose().to_owned()
+}
+
+#[test]
+fn references_follow_the_choice_of_the_pool_and_a_migration_is_direct() {
+    let app = r#"database = "web"
+migrate = ["m"]
+env.AT = "${hacluster.DATABASE_USER}@${hacluster.DATABASE_HOST}:${hacluster.DATABASE_PORT}"
+env.DB_PASSWORD = "${hacluster.DATABASE_PASSWORD}"
+env.KEY = "secret://postgres-wiki"
+env.DSN = "x://u:${secret://postgres-wiki|url}@h""#;
+    let pooled = cluster(DOCKER, &format!("{app}\npool = true"));
+    let settings = release(&pooled);
+    let hidden = |name| pooled.secrets.mask().redact(pooled.secrets.get(name).unwrap().expose());
+    assert_eq!(settings["env"]["AT"], "web@192.168.15.200:6432");
+    assert_eq!(settings["migration_env"]["AT"], "web@192.168.15.200:5432");
+    assert_eq!(settings["env"]["DB_PASSWORD"], hidden("postgres-web"));
+    assert_eq!(settings["env"]["KEY"], hidden("postgres-wiki"));
+    assert_eq!(settings["env"]["DSN"], format!("x://u:{}@h", hidden("postgres-wiki")));
+    let direct = release(&cluster(DOCKER, &format!("{app}\npool = false")));
+    assert_eq!(direct["env"]["DATABASE_URL"], direct["env"]["DATABASE_DIRECT_URL"]);
+    assert_eq!(release(&cluster(DOCKER, app))["env"]["AT"], "web@192.168.15.200:6432");
+}
+
+#[test]
+fn text_and_numbers_arrive_as_written() {
+    let app = r#"env = { A = "$$ $(A1) ${B} {{ .C }}\nD", V = 1.10, MODE = 0o755, N = 1_000, ON = true, OLD = "$(N)" }"#;
+    let env = &release(&cluster(DOCKER, app))["env"];
+    let values = ["A", "V", "MODE", "N", "ON"].map(|name| env[name].as_str().unwrap());
+    assert_eq!(values, ["$$ $(A1) ${B} {{ .C }}\nD", "1.10", "0o755", "1000", "true"]);
+    let objects = objects(&format!("{app}\ncommand = ['$$ $(PORT)', '$HOME']"));
+    for expected in
+        [r#""$$$$ $$(A1) $${B} {{ .C }}\nD""#, r#""1.10""#, r#""$(N)""#, r#""$$$$ $$(PORT)""#, r#""$HOME""#]
+    {
+        assert!(objects.contains(expected), "{expected}: {objects}");
+    }
+}
+
+#[test]
+fn a_reference_on_kubernetes_is_only_in_the_secret() {
+    let objects = objects("database = 'web'\npool = false\nenv = { WHO = '${hacluster.DATABASE_USER}' }");
+    assert!(objects.contains("  \"WHO\": d2Vi\n") && !objects.contains("name: \"WHO\""), "{objects}");
+}
+
+#[test]
+fn an_isolated_application_has_its_own_logins() {
+    let wiki = "[[app]]\nname = 'wiki'\nimage = 'a/b:1'\ndatabase = 'wiki'";
+    let isolated = cluster(DOCKER, &format!("database = 'web'\nisolated = true\nredis_database = 3\n{wiki}"));
+    let url = release(&isolated)["env"]["REDIS_URL"].as_str().unwrap().to_owned();
+    assert!(url.starts_with("rediss://app-web:") && url.ends_with("@192.168.15.101:6379/3"), "{url}");
+    let redis = isolated.file_text("node1/file:/etc/redis/redis.conf");
+    assert!(
+        redis.lines().any(|line| line.starts_with("user app-web on #") && line.ends_with("+select|3")),
+        "{redis}"
+    );
+    let rules = |cluster: &Cluster| cluster.inventory.context()["computed"]["postgres_hba"].clone();
+    assert_eq!(rules(&isolated), json!(["host web wiki all reject", "host wiki web all reject"]));
+    let grant = "[[postgres.grant]]\nuser = 'web'\ndatabase = 'wiki'\nprivileges = ['CONNECT']";
+    let granted = cluster(DOCKER, &format!("database = 'web'\nisolated = true\n{wiki}\n{grant}"));
+    assert_eq!(rules(&granted), json!(["host web wiki all reject"]));
+    assert!(release(&granted)["env"].get("REDIS_URL").is_none());
+    assert_eq!(rules(&cluster(DOCKER, &format!("database = 'web'\n{wiki}"))), json!([]));
+}
+
+#[test]
+fn each_runtime_gets_the_process_options_and_volumes() {
+    let app = "user = '7:8'\nentrypoint = ['e']\ninit = true\nisolated = true\nliveness = '/live'\n";
+    let settings = release(&cluster(DOCKER, &format!("{app}volumes = {{ '/a' = 'a', '/b' = '/srv/b:ro' }}")));
+    assert_eq!(settings["volumes"], json!({ "/a": "/var/lib/hacluster-volumes/a", "/b": "/srv/b" }));
+    assert_eq!(
+        (&settings["named_volumes"], &settings["read_only_volumes"]),
+        (&json!(["/a"]), &json!(["/b"]))
+    );
+    let objects = objects(&format!("{app}volumes = {{ '/b' = 'nas:/b:ro' }}"));
+    let fields = [
+        "runAsUser: 7",
+        "runAsGroup: 8",
+        "command: [\"e\"]",
+        "shareProcessNamespace: true",
+        "allowPrivilegeEscalation: false",
+    ];
+    for expected in fields.into_iter().chain(["\"/b\", readOnly: true", "path: \"/b\"}", "X-Forwarded-Proto"])
+    {
+        assert!(objects.contains(expected), "{expected}: {objects}");
+    }
+    let nomad = cluster(NOMAD, &format!("{app}volumes = {{ '/a' = 'a:ro' }}"));
+    let kind = nomad.resolved_kind("cluster/nomad_job:app-web", |_| ());
+    let job: Json =
+        serde_json::from_str(kind.downcast::<NomadJob>().unwrap().text.as_ref().unwrap().expose()).unwrap();
+    let (group, task) = (&job["TaskGroups"][0], &job["TaskGroups"][0]["Tasks"][0]);
+    assert_eq!((&task["User"], &task["Config"]["init"]), (&json!("7:8"), &json!(true)));
+    assert_eq!(
+        task["Config"]["mount"][0],
+        json!({ "type": "volume", "source": "a", "target": "/a", "readonly": true })
+    );
+    assert_eq!(group["Services"][0]["Checks"][0]["CheckRestart"]["Limit"], 6);
+}
+
+#[test]
+fn prometheus_scrapes_an_application_on_its_nodes() {
+    let cluster = cluster(DOCKER, "metrics = '/m'\nnode_port = 20001\nhosts = ['node2']\n[monitoring]");
+    let id = cluster
+        .resources
+        .iter()
+        .map(|resource| &*resource.id)
+        .find(|id| id.ends_with("/prometheus.yml"))
+        .unwrap();
+    let text = cluster.file_text(id);
+    let targets: Vec<&str> = text.lines().filter(|line| line.contains("app-20001")).collect();
+    assert!(
+        matches!(targets[..], [line] if line.contains("node2:20001") && line.contains(r#""app": "web""#)),
+        "{text}"
+    );
+}
+
+#[test]
+fn mistakes_are_reported() {
+    for (app, expected) in [
+        ("database = 'web'", "HAC-W461"),
+        ("[[app]]\nname = 'b'\nimage = 'a/b:1'", "HAC-W462"),
+        ("volumes = { '/a' = 'a' }", "HAC-W463"),
+        ("volumes = { '/a' = './a' }", "HAC-E030"),
+        ("env = { A = '${PORT}' }", "HAC-W464"),
+        ("env = { PORT = 3000 }", "HAC-W464"),
+        ("env = { A = '${hacluster.DATABASE_URL}' }", "HAC-E461"),
+        ("env = { A = '${hacluster.PORT' }", "HAC-E030"),
+        ("env.A = '''\npassword: hunter2\n'''", "HAC-E060"),
+        ("database = 'x'\npool = false\n[[postgres.database]]\nname = 'x'", "HAC-W465"),
+        ("build = 'site'", "HAC-E265"),
+    ] {
+        assert_eq!(codes(DOCKER, app), [expected], "{app}");
+    }
+    assert_eq!(
+        codes(DOCKER, "volumes = { '/a' = 'a:ro' }\nenv.A = '''\npassword: ${secret://x}\n'''"),
+        [""; 0]
+    );
+    assert_eq!(codes(KUBERNETES, "user = 'git'"), ["HAC-E098"]);
+}
