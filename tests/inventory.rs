@@ -7,6 +7,7 @@
 
 #![expect(clippy::unwrap_used, reason = "unreadable test data should fail the test")]
 
+mod combinations;
 mod damage;
 mod fix;
 mod floods;

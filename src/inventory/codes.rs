@@ -41,7 +41,10 @@ const CODES: &[(&str, &str)] = &[
         "An address or range is outside the subnet, or is not a usable host address in it. VIPs fail over with ARP, so a site must be one layer 2 network. Declare a [[site]] for nodes in another subnet.",
     ),
     ("HAC-E023", "Two VIPs have the same address. They fail over independently, so they must differ."),
-    ("HAC-E024", "A MetalLB pool contains the address of a node, the gateway or the database VIP."),
+    (
+        "HAC-E024",
+        "A MetalLB pool contains the address of a node, the gateway or the database VIP, or lists an address twice.",
+    ),
     ("HAC-E025", "A VIP or MetalLB pool overlaps the DHCP range."),
     ("HAC-W025", "A node's address is in the DHCP range. This is safe only with a DHCP reservation."),
     ("HAC-E027", "No MetalLB pool contains the ingress VIP, so the VIP would not be announced."),
@@ -60,7 +63,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E031", "A character is a Unicode lookalike of an ASCII letter or digit."),
     (
         "HAC-E032",
-        "Two nodes, a node and an etcd member, two users, databases or registries have the same name.",
+        "Two nodes, a node and an etcd member, two users, databases, registries or receivers have the same name.",
     ),
     ("HAC-E033", "A name is reserved by hacluster, /etc/hosts or PostgreSQL."),
     ("HAC-E034", "A path is relative, contains .. components, or is not in canonical form."),
@@ -183,8 +186,35 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W064", "A firewall rule is redundant because the port is already open."),
     (
         "HAC-W350",
-        "`postgres.allow`, `firewall.ssh_from` or `[[firewall.restrict]]` blocks a connection between two of the cluster's components.",
+        "`postgres.allow`, `haproxy.allow`, `firewall.ssh_from` or `[[firewall.restrict]]` blocks a connection between two of the cluster's components.",
     ),
+    (
+        "HAC-W410",
+        "A route, probe, health check or other client uses a port of a node that the firewall closes to it, or that listens only on 127.0.0.1.",
+    ),
+    (
+        "HAC-W411",
+        "A client cannot log in to its database, because of the user's settings or the `[[postgres.hba]]` rules.",
+    ),
+    (
+        "HAC-W412",
+        "A container, pod or service network contains the address of a machine, which the nodes may then be unable to reach.",
+    ),
+    ("HAC-W413", "A VIP or MetalLB pool has the address of a Proxmox server or of a site's gateway."),
+    ("HAC-W414", "The Traefik of K3s or kamal-proxy takes a port of another service on the same node."),
+    (
+        "HAC-W415",
+        "A host name gets no valid certificate: it is private, its HTTP challenge cannot pass the Cloudflare tunnel, or `ingress.hostnames` lacks it.",
+    ),
+    ("HAC-E416", "Route 53 refuses health checks of private addresses."),
+    ("HAC-W416", "The health check of a DNS provider cannot succeed, so the name does not fail over."),
+    ("HAC-W417", "`ssh.hardened` disables key exchanges and port forwarding that Kamal needs."),
+    ("HAC-W418", "No table, playbook or template uses an external secret. Its name may be misspelled."),
+    (
+        "HAC-W419",
+        "The directories of two services on a node are equal or nested. Each service sets the owner and mode of its directory, and may delete files in it.",
+    ),
+    ("HAC-W420", "A database has a name that PgBouncer or PgCat reserves for its admin console."),
     ("HAC-W240", "One failure domain holds half or more of the votes, so no quorum remains if it fails."),
     ("HAC-W241", "One failure domain holds both a PostgreSQL node and the only backup repository."),
     (

@@ -1,6 +1,7 @@
 //! A connection that one component makes to the port of another. `product::connections` lists them.
 
 use super::host::Host;
+use super::product::postgres::objects::PostgresInstance;
 use super::value::address::Cidr;
 
 /// A connection whose port the inventory can close to the client.
@@ -17,6 +18,20 @@ pub(crate) struct Connection<'h> {
     pub(crate) server: Server<'h>,
     /// Whether the client logs in to a database, so that the access rules apply as well as the firewall.
     pub(crate) is_login: bool,
+    /// The account of a login. A proxy has none, because it forwards the logins of all users.
+    pub(crate) account: Option<Account>,
+}
+
+/// The user and database with which a client logs in.
+#[derive(Debug, Clone)]
+pub(crate) struct Account {
+    /// The key with which the client selects the account.
+    pub(crate) key: String,
+    pub(crate) instance: PostgresInstance,
+    pub(crate) user: String,
+    pub(crate) database: String,
+    /// Whether the client has a password or certificate besides the URL that hacluster gives it.
+    pub(crate) has_own_credentials: bool,
 }
 
 /// The nodes to which a client connects, among those that listen on the port.
@@ -25,6 +40,7 @@ pub(crate) enum Server<'h> {
     Any,
     OwnNode,
     Named(&'h str),
+    WithRole(&'static str),
 }
 
 impl Connection<'_> {

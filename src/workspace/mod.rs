@@ -26,6 +26,7 @@ pub(crate) mod secrets_access;
 pub(crate) mod state_dir;
 mod store_checks;
 pub(crate) mod tolerant_load;
+mod unused_secrets;
 pub(crate) mod user_files;
 pub(crate) mod user_playbooks;
 pub(crate) mod version_pins;

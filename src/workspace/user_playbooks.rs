@@ -19,6 +19,7 @@ impl Workspace {
         };
         let warnings = self.inventory.warnings().iter().cloned().chain(unused.map(warning));
         let warnings = warnings.chain(overrides::outdated_copies(self)).chain(self.missing_backup_warning());
+        let warnings = warnings.chain(self.unused_secret_warnings());
         warnings.filter(|warning| !self.inventory.acknowledges(warning)).collect()
     }
 

@@ -1,6 +1,7 @@
 //! Inventory rules for the K3s servers, their roles and their networks.
 
 use crate::base::problem::Problem;
+use crate::inventory::check::networks::free_network;
 use crate::inventory::component::is_enabled;
 use crate::inventory::role::IN_KUBERNETES;
 use crate::inventory::{Host, Inventory};
@@ -67,7 +68,7 @@ pub(crate) fn overlapping_k3s_networks(inventory: &Inventory) -> Vec<Problem> {
             );
             let problem = inventory.problem("HAC-E028", path, message);
             let key = path.trim_start_matches("k3s.");
-            let free = if *path == "k3s.pod_cidr" { "10.52.0.0/16" } else { "10.53.0.0/16" };
+            let free = free_network(inventory, path);
             let problem = problem.also(inventory.span(other_path), other.to_owned());
             problems
                 .push(problem.help(format!("write {key} = \"{free}\" in [k3s], or another private network")));

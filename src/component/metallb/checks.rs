@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use crate::base::problem::Problem;
 use crate::inventory::{AddressRange, Cidr, Inventory};
 
+use crate::inventory::check::access::quoted_list;
 use crate::inventory::check::free::{is_subnet_wrong, machines};
 
 fn pools(inventory: &Inventory) -> Vec<(String, AddressRange)> {
@@ -39,6 +40,22 @@ pub(crate) fn contains_used_address(inventory: &Inventory) -> Vec<Problem> {
         }
     }
     problems
+}
+
+/// Rejects overlapping ranges, because `MetalLB` would refuse the whole pool.
+pub(crate) fn overlapping_pools(inventory: &Inventory) -> Vec<Problem> {
+    let pools = pools(inventory);
+    let problem = |(index, (path, pool)): (usize, &(String, AddressRange))| {
+        let (first, shared) =
+            pools[..index].iter().find_map(|(first, other)| Some((first, pool.overlap(*other)?)))?;
+        let problem = inventory.problem("HAC-E024", path, format!("the MetalLB pool lists {shared} twice"));
+        Some(
+            problem
+                .also(inventory.span(first), "the other range")
+                .help("list each address in one range only"),
+        )
+    };
+    pools.iter().enumerate().filter_map(problem).collect()
 }
 
 pub(crate) fn in_dhcp_range(inventory: &Inventory) -> Vec<Problem> {
@@ -111,7 +128,8 @@ pub(crate) fn servicelb_conflict(inventory: &Inventory) -> Vec<Problem> {
         let message =
             "`k3s.disable` does not include servicelb, the K3s load balancer, which conflicts with MetalLB";
         let problem = inventory.problem("HAC-E047", "k3s.disable", message);
-        problems.push(problem.help("write disable = [\"servicelb\"] in [k3s]"));
+        let disabled = inventory.k3s.disable.iter().map(|name| &**name).chain(["servicelb"]);
+        problems.push(problem.help(format!("write disable = [{}] in [k3s]", quoted_list(disabled))));
     }
     problems
 }

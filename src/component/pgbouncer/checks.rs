@@ -8,7 +8,7 @@ use crate::base::problem::Problem;
 use crate::component::postgres::checks::objects::KnownNames;
 use crate::component::service_parameters::built_in_table;
 use crate::inventory::Inventory;
-use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresUser};
+use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance, PostgresUser};
 
 /// The connections that are left for superusers, Patroni, backups and monitoring.
 const RESERVED_CONNECTIONS: u64 = 10;
@@ -64,6 +64,33 @@ pub(crate) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
         }
     }
     problems
+}
+
+/// The database names that open the admin console of a pooler. Each entry is the pooler's table, its display
+/// name and the database name.
+const CONSOLES: [(&str, &str, &str); 3] =
+    [("pgbouncer", "PgBouncer", "pgbouncer"), ("pgcat", "PgCat", "pgbouncer"), ("pgcat", "PgCat", "pgcat")];
+
+/// Warns about a database that clients cannot reach through a pooler, because its name opens the admin console.
+pub(crate) fn console_names(inventory: &Inventory) -> Vec<Problem> {
+    let problem = |(index, database): (usize, &PostgresDatabase)| {
+        let (_, pooler, name) = CONSOLES.iter().find(|(table, _, name)| {
+            database.instance == PostgresInstance::Cluster
+                && *database.name == **name
+                && inventory.has_built_in(table)
+        })?;
+        let message =
+            format!("{pooler} connects the clients of the database \"{name}\" to its own admin console");
+        let help =
+            format!("write name = \"{name}_data\"; rename an existing database first with ALTER DATABASE");
+        Some(
+            inventory
+                .problem("HAC-W420", &format!("postgres.database[{index}].name"), message)
+                .warning()
+                .help(help),
+        )
+    };
+    inventory.postgres.database.iter().enumerate().filter_map(problem).collect()
 }
 
 /// Rejects tracked parameters that PostgreSQL does not report, because `PgBouncer` would accept them

@@ -1,6 +1,7 @@
 //! The list of inventory rules. `inventory::check` describes the conventions that they follow.
 
 use crate::base::problem::Problem;
+use crate::component::alertmanager::checks as alertmanager;
 use crate::component::app::checks as app;
 use crate::component::app::environment as app_environment;
 use crate::component::consul::checks as consul;
@@ -8,9 +9,11 @@ use crate::component::docker::checks as docker;
 use crate::component::dr::checks as dr;
 use crate::component::edge::checks as edge;
 use crate::component::etcd::checks as etcd;
+use crate::component::geodns::checks as geodns;
 use crate::component::haproxy::checks as haproxy;
 use crate::component::ingress::checks as ingress;
 use crate::component::k3s::checks as k3s;
+use crate::component::kamal::checks as kamal;
 use crate::component::metallb::checks as metallb;
 use crate::component::overlay::checks as overlay;
 use crate::component::patroni::checks as patroni;
@@ -21,8 +24,9 @@ use crate::component::service_parameters;
 use crate::inventory::Inventory;
 use crate::inventory::check::free::FreeAddresses;
 use crate::inventory::check::{
-    acknowledged, addresses, cluster, components, connections, external_secrets, failure_domains, firewall,
-    jump, limits, names, ports, references, sites, ssh_host, timing, tls, unused_keys, vip,
+    acknowledged, addresses, certificates, cluster, components, connections, destinations, directories,
+    external_secrets, failure_domains, firewall, jump, limits, logins, names, networks, ports, references,
+    sites, ssh_host, timing, tls, unused_keys, vip,
 };
 use crate::inventory::memory::invalid_reservations;
 
@@ -104,6 +108,22 @@ const RULES: &[Rule] = &[
     firewall::empty_host_lists,
     firewall::ineffective_restrictions,
     connections::blocked,
+    destinations::unreachable,
+    logins::refused,
+    networks::hidden_addresses,
+    networks::claimed_addresses,
+    metallb::overlapping_pools,
+    ports::captured_by_k3s,
+    directories::overlapping,
+    certificates::private_names,
+    certificates::behind_tunnel,
+    geodns::private_addresses,
+    geodns::tls_version,
+    kamal::hardened_sshd,
+    kamal::https_port,
+    kamal::database_owner,
+    alertmanager::default_names,
+    pgbouncer::console_names,
     tls::competing_parameters,
     docker::overlapping_subnet,
     dr::region_list,

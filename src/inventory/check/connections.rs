@@ -1,20 +1,22 @@
 //! Finds the connections between components that the inventory's own access settings block.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
 
+use super::access::{admitted_sources, is_admitted};
 use crate::base::problem::Problem;
 use crate::inventory::connection::{Connection, Server};
 use crate::inventory::ports::reach;
 use crate::inventory::product::connections;
-use crate::inventory::{AllowedClients, Cidr, Host, Inventory, Name, PortRule, Transport};
+use crate::inventory::{AllowedClients, Cidr, Host, Inventory, PortRule};
 
 const DATABASE_CLIENTS: &str = "postgres.allow";
+const PROXY_CLIENTS: &str = "haproxy.allow";
 const SSH_CLIENTS: &str = "firewall.ssh_from";
 
 /// Warns about each blocked connection. Opening the port instead would grant access that the user withheld.
 pub(crate) fn blocked(inventory: &Inventory) -> Vec<Problem> {
-    let is_narrowed = [DATABASE_CLIENTS, SSH_CLIENTS].iter().any(|path| inventory.is_written(path));
+    let is_narrowed =
+        [DATABASE_CLIENTS, PROXY_CLIENTS, SSH_CLIENTS].iter().any(|path| inventory.is_written(path));
     if !is_narrowed && inventory.firewall.restrict.is_empty() {
         return Vec::new();
     }
@@ -22,11 +24,14 @@ pub(crate) fn blocked(inventory: &Inventory) -> Vec<Problem> {
     let reach = reach(inventory, &hosts);
     let all = connections::all(inventory, &hosts);
     let paths = all.iter().filter_map(|connection| NetworkPath::of(inventory, &hosts, connection));
-    paths.flat_map(|path| [path.login_warning(), path.firewall_warning(&reach)]).flatten().collect()
+    paths
+        .flat_map(|path| [path.login_warning(), path.proxy_warning(), path.firewall_warning(&reach)])
+        .flatten()
+        .collect()
 }
 
 /// A connection with its servers and port resolved.
-struct NetworkPath<'a> {
+pub(super) struct NetworkPath<'a> {
     inventory: &'a Inventory,
     connection: &'a Connection<'a>,
     rule: &'a PortRule,
@@ -35,11 +40,19 @@ struct NetworkPath<'a> {
 }
 
 impl<'a> NetworkPath<'a> {
-    fn of(inventory: &'a Inventory, hosts: &'a [Host], connection: &'a Connection<'a>) -> Option<Self> {
+    pub(super) fn of(
+        inventory: &'a Inventory,
+        hosts: &'a [Host],
+        connection: &'a Connection<'a>,
+    ) -> Option<Self> {
         let rule = inventory.port_rule(connection.port, "tcp")?;
         let is_server = |host: &&Host| match connection.server {
             Server::Named(name) => host.name == name && host.has(rule.on),
-            Server::Any | Server::OwnNode => host.has(rule.on),
+            Server::WithRole(role) => host.has(role) && host.has(rule.on),
+            Server::OwnNode => {
+                host.has(rule.on) && connection.nodes.iter().any(|node| node.name == host.name)
+            }
+            Server::Any => host.has(rule.on),
         };
         let servers: Vec<&Host> = hosts.iter().filter(is_server).collect();
         let first = servers.first()?;
@@ -64,10 +77,29 @@ impl<'a> NetworkPath<'a> {
                 sources.push((node, address));
             }
         }
-        let covers =
-            |outer: &Cidr, inner: Cidr| outer.contains(inner.network()) && outer.contains(inner.broadcast());
-        sources.retain(|(_, source)| !admitted.iter().any(|network| covers(network, *source)));
+        sources.retain(|(_, source)| !is_admitted(admitted, *source));
         sources
+    }
+
+    /// Returns the addresses to which the `pg_hba` rules are applied. PostgreSQL sees a proxy's address instead
+    /// of the client's, and `PgBouncer` applies the same rules to the client's.
+    pub(super) fn login_sources(&self) -> Vec<Cidr> {
+        let clients = self.rejected(&[], false).into_iter().map(|(_, source)| source);
+        let proxies = self.servers.iter().map(|server| Cidr::new(server.address, 32));
+        match self.rule.name {
+            "haproxy-write" => proxies.collect(),
+            "pgbouncer" => clients.chain(proxies).collect(),
+            _ => clients.collect(),
+        }
+    }
+
+    fn proxy_warning(&self) -> Option<Problem> {
+        let listed =
+            self.inventory.setting(PROXY_CLIENTS).filter(|_| self.rule.on == "haproxy")?.as_array()?;
+        let admitted: Vec<Cidr> =
+            listed.iter().filter_map(|network| Cidr::parse(network.as_str()?).ok()).collect();
+        let rejected = (!admitted.is_empty()).then(|| self.rejected(&admitted, false))?;
+        self.warning(PROXY_CLIENTS, PROXY_CLIENTS, &rejected)
     }
 
     fn login_warning(&self) -> Option<Problem> {
@@ -78,19 +110,7 @@ impl<'a> NetworkPath<'a> {
 
     fn firewall_warning(&self, reach: &BTreeMap<&str, Vec<String>>) -> Option<Problem> {
         let firewall = Some(&self.inventory.firewall).filter(|firewall| firewall.enabled.on())?;
-        let is_on_servers = |nodes: &[Name]| {
-            let is_listed = |server: &&Host| nodes.iter().any(|name| **name == *server.name);
-            nodes.is_empty() || self.servers.iter().all(is_listed)
-        };
-        let opened = firewall.allow.iter().filter(|rule| {
-            rule.port == self.port && rule.protocol == Transport::Tcp && is_on_servers(&rule.hosts)
-        });
-        let anyone = Cidr::new(Ipv4Addr::UNSPECIFIED, 0);
-        let admitted: Vec<Cidr> = (reach.get(self.rule.name)?.iter())
-            .filter_map(|source| Cidr::parse(source).or_else(|_| Cidr::parse(&format!("{source}/32"))).ok())
-            .chain(firewall.trust.iter().copied())
-            .chain(opened.map(|rule| rule.from.unwrap_or(anyone)))
-            .collect();
+        let admitted = admitted_sources(self.inventory, reach.get(self.rule.name)?, self.port, &self.servers);
         let rejected = self.rejected(&admitted, true);
         let restriction = self.inventory.restriction(self.rule);
         match firewall.restrict.iter().position(|one| restriction.is_some_and(|own| own.port == one.port)) {

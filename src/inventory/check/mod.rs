@@ -12,18 +12,24 @@
 //! rule reports. Every problem has a stable code and a hint. The cases in `tests/cases/inventory`
 //! check the messages, and `tests/inventory/hints.rs` applies the hints to check that they work.
 
+pub(crate) mod access;
 pub(crate) mod acknowledged;
 pub(crate) mod addresses;
+pub(crate) mod certificates;
 pub(crate) mod cluster;
 pub(crate) mod components;
 pub(crate) mod connections;
+pub(crate) mod destinations;
+pub(crate) mod directories;
 pub(crate) mod external_secrets;
 pub(crate) mod failure_domains;
 pub(crate) mod firewall;
 pub(crate) mod free;
 pub(crate) mod jump;
 pub(crate) mod limits;
+pub(crate) mod logins;
 pub(crate) mod names;
+pub(crate) mod networks;
 pub(crate) mod ports;
 pub(crate) mod references;
 pub(crate) mod sites;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use super::access::quoted_list;
 use crate::base::problem::Problem;
 use crate::inventory::component::is_enabled;
 use crate::inventory::ports::{Port, ports};
@@ -22,9 +23,14 @@ pub(crate) fn conflicts(inventory: &Inventory) -> Vec<Problem> {
                 seen.insert(key, port);
                 continue;
             };
-            let pair = (first.name, port.name, port.number);
+            // A service's fixed TCP and UDP ports have one remedy, so they are one conflict.
+            let (one, other) =
+                if first.settable || port.settable { (first.name, port.name) } else { (first.on, port.on) };
+            let pair = (one, other, port.number);
             let clash = clashes.entry(pair).or_insert_with(|| (first.clone(), port.clone(), Vec::new()));
-            clash.2.push(host.name.clone());
+            if clash.2.last() != Some(&host.name) {
+                clash.2.push(host.name.clone());
+            }
         }
     }
     clashes.into_values().filter_map(|(one, other, hosts)| problem(inventory, one, other, &hosts)).collect()
@@ -44,18 +50,65 @@ fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> O
     let Port { number, service, path, .. } = &blamed;
     let message =
         format!("port {number} ({service}) is already used by {} on {}", kept.service, format_nodes(hosts));
-    let free = suggest_port(inventory, *number, path);
     let fixed = if kept.settable { "" } else { " (fixed port)" };
-    let key = path.rsplit('.').next().unwrap_or(path);
-    let problem = inventory.problem("HAC-E049", path, message).help(format!("write {key} = {free}"));
+    let help = if blamed.settable {
+        let key = path.rsplit('.').next().unwrap_or(path);
+        format!("write {key} = {}", suggest_port(inventory, *number, path))
+    } else {
+        separation_hint(inventory, &blamed, &kept)
+    };
+    let problem = inventory.problem("HAC-E049", path, message).help(help);
     Some(match inventory.location_of(&kept.path) {
         Some(location) => problem.also(location.span, format!("{}{fixed}", kept.service)),
         None => problem,
     })
 }
 
+/// Returns the hint for two fixed ports, whose services can only run on different nodes.
+fn separation_hint(inventory: &Inventory, blamed: &Port, kept: &Port) -> String {
+    let hosts = inventory.hosts();
+    let count = hosts.iter().filter(|host| host.has(blamed.on)).count();
+    let free = hosts.iter().filter(|host| host.has("base") && !host.has(kept.on));
+    let free = quoted_list(free.take(count).map(|host| &host.name));
+    if free.is_empty() || !inventory.declares(blamed.on) {
+        format!(
+            "run {} and {} on different nodes, because neither port can be changed",
+            blamed.service, kept.service
+        )
+    } else {
+        format!("write hosts = [{free}] in [{}], because neither port can be changed", blamed.on)
+    }
+}
+
+/// Returns true if the load balancer of K3s forwards the ports of `LoadBalancer` services on every node.
+pub(super) fn has_service_load_balancer(inventory: &Inventory) -> bool {
+    inventory.k3s.enabled.on() && !inventory.k3s.disable.iter().any(|name| &**name == "servicelb")
+}
+
+/// Warns if the Traefik of K3s captures the HTTP and HTTPS traffic of another service.
+pub(crate) fn captured_by_k3s(inventory: &Inventory) -> Vec<Problem> {
+    let disabled = || inventory.k3s.disable.iter().map(|name| &**name);
+    // With MetalLB, another rule rejects the load balancer of K3s.
+    let has_traefik = !inventory.metallb.enabled.on() && !disabled().any(|name| name == "traefik");
+    if !has_traefik || !has_service_load_balancer(inventory) {
+        return Vec::new();
+    }
+    let problem = inventory.hosts().iter().filter(|host| host.has("k3s_node")).find_map(|host| {
+        let mut all = ports(inventory, host).into_iter();
+        let port = all.find(|port| port.protocol == "tcp" && [80, 443].contains(&port.number))?;
+        let message = format!(
+            "the Traefik of K3s takes the traffic to port {} ({}) on {}",
+            port.number, port.service, host.name
+        );
+        let help = format!("write disable = [{}] in [k3s]", quoted_list(disabled().chain(["servicelb"])));
+        let problem = inventory.problem("HAC-W414", "k3s.disable", message).warning().help(help);
+        Some(problem.also(inventory.span(&port.path), port.service))
+    });
+    problem.into_iter().collect()
+}
+
 /// Formats node names for a message: the first three by name, and the rest as a count.
-fn format_nodes(hosts: &[String]) -> String {
+pub(super) fn format_nodes(hosts: &[String]) -> String {
     let shown = hosts.iter().take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
     match hosts.len().saturating_sub(3) {
         0 => shown,
@@ -65,7 +118,7 @@ fn format_nodes(hosts: &[String]) -> String {
 
 /// The `NodePort` range. Kubernetes can assign any of these ports to a service, and then captures the
 /// traffic to that port.
-const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
+pub(super) const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
 
 pub(crate) fn in_node_port_range(inventory: &Inventory) -> Vec<Problem> {
     let mut taken: BTreeMap<String, (Port, Vec<String>)> = BTreeMap::new();

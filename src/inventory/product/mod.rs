@@ -7,6 +7,7 @@ pub mod tables;
 pub(crate) mod defaults;
 pub(crate) mod port_map;
 pub(crate) mod connections;
+pub(crate) mod destinations;
 pub(crate) mod app;
 pub(crate) mod built_image;
 pub mod cloudflare;

@@ -102,3 +102,10 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
     local("PostgreSQL exporter", "metrics_gateway", 19187),
     local("TimescaleDB exporter", "metrics_gateway", 19188),
 ];
+
+/// Returns true if a port is known to listen only on 127.0.0.1. Other ports without clients may listen on
+/// every address.
+pub(crate) fn is_loopback_only(rule: &PortRule) -> bool {
+    rule.from.is_empty()
+        && (rule.why.contains("127.0.0.1") || ["consul", "logs", "traces"].contains(&rule.on))
+}

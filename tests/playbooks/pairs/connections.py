@@ -12,6 +12,8 @@ from network import ADDRESS, SETTINGS, find, text_of
 VIP_ROLES = {"database": "patroni", "kubernetes": "k3s", "edge": "edge"}
 # The warning about a connection that the inventory's own access settings block.
 BLOCKED_CODE = "HAC-W350"
+# The clients whose connections are in no rendered file. Warnings about them excuse no other connection.
+UNRENDERED_CLIENTS = ("Coolify", "Kamal's containers")
 
 
 def check_declared(cluster, counts):
@@ -76,7 +78,8 @@ def check_configured(cluster, counts):
 def warned_connections(cluster, ignored=None):
     messages = (message for code, message in cluster.warnings if code == BLOCKED_CODE)
     matches = (re.search(r" keeps (.*) on (.*) from connecting to port (\d+)", message) for message in messages)
-    return {(name, int(match[3])) for match in matches if match[1] != ignored for name in match[2].split(", ")}
+    relevant = (match for match in matches if match[1] not in (ignored, *UNRENDERED_CLIENTS))
+    return {(name, int(match[3])) for match in relevant for name in match[2].split(", ")}
 
 
 def is_in_use(node, resource):

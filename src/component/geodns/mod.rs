@@ -1,0 +1,3 @@
+//! Inventory validation for `[[geodns]]`. The component itself is defined in `playbooks/geodns.toml`.
+
+pub(crate) mod checks;
