@@ -17,6 +17,7 @@ mod databases;
 mod declarations;
 mod dns;
 mod dumps;
+mod edge;
 mod escaping;
 mod etcd;
 mod exposure;

@@ -22,6 +22,7 @@ mod store;
 mod ca_rotation;
 pub mod secret;
 pub mod scram;
+pub(crate) mod bcrypt;
 pub mod derived_secret;
 pub mod redact;
 pub mod age;

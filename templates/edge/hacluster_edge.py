@@ -16,6 +16,7 @@ import signal
 import socket
 import ssl
 import sys
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -39,6 +40,7 @@ STATE = Path("/var/lib/hacluster-edge")
 RUNTIME = Path("/run/hacluster-edge")
 VERIFY_SECONDS = 20
 CURL_TIMED_OUT = 28
+CERTIFICATE = re.compile("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 # `apply` requests a new certificate if the renewal timer has left less validity than this.
 MIN_VALID_SECONDS = 86400
 
@@ -54,7 +56,7 @@ def install(path: Path, text: str, mode: int = 0o640) -> None:
 
 
 def first_certificate(pem: str) -> bytes:
-    match = re.search("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", pem, re.DOTALL)
+    match = CERTIFICATE.search(pem)
     return ssl.PEM_cert_to_DER_cert(match[0]) if match else b""
 
 
@@ -64,9 +66,20 @@ def served_certificate(name: str) -> bytes | None:
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with (
         socket.create_connection(("127.0.0.1", 443), 3) as plain,
-        context.wrap_socket(plain, server_hostname=name) as tls,
+        context.wrap_socket(plain, server_hostname=name.replace("*", "health")) as tls,
     ):
         return tls.getpeercert(binary_form=True)
+
+
+def is_key_of(certificate: str, key_path: str | Path) -> bool:
+    with tempfile.NamedTemporaryFile("w") as file:
+        file.write(certificate + "\n")
+        file.flush()
+        try:
+            ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(file.name, key_path, password=lambda: "")
+        except ssl.SSLError:
+            return False
+    return True
 
 
 def check_certificate(path: str | Path, *names: str) -> None:
@@ -74,6 +87,8 @@ def check_certificate(path: str | Path, *names: str) -> None:
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(path, password=lambda: "")
     except ssl.SSLError as error:
+        if any(is_key_of(later, path) for later in CERTIFICATE.findall(Path(path).read_text(errors="replace"))[1:]):
+            raise Failure("the chain is in the wrong order: put the server's certificate first, then its CAs") from None
         if error.reason == "KEY_VALUES_MISMATCH":
             raise Failure("the private key does not belong to the certificate") from None
         raise Failure("expected a certificate and its unencrypted private key in PEM format") from None
@@ -86,7 +101,10 @@ def check_certificate(path: str | Path, *names: str) -> None:
 
 def is_serving(route: Settings, upstream: str) -> bool:
     if route["health"]:
-        return curl("-o", "/dev/null", "-H", f"Host: {route['names'][0]}", upstream + route["health"]).returncode == 0
+        headers = ["-H", f"Host: {route.get('host', route['names'][0])}"]
+        # A route without `host` comes from an earlier release, whose health checks had no forwarded protocol.
+        headers += ["-H", "X-Forwarded-Proto: https"] if "host" in route else []
+        return curl("-o", "/dev/null", *headers, upstream + route["health"]).returncode == 0
     address, port = upstream.split(":")
     return accepts_connections(address, int(port))
 
@@ -98,12 +116,28 @@ def check_settings(path: str) -> None:
     loaded = {route["name"]: route for route in read_settings(RUNTIME / "edge.json")["routes"]}
     for new in read_settings(Path(path))["routes"]:
         old = loaded.get(new["name"], new)
-        if old == new or not new["name"].startswith("route-"):
+        is_upgrade = "host" not in old and (old["upstreams"], old["health"]) == (new["upstreams"], new["health"])
+        if old == new or not (is_upgrade or new["name"].startswith("route-")):
             continue
         is_new_serving = any(is_serving(new, upstream) for upstream in new["upstreams"])
-        if not is_new_serving and any(is_serving(old, upstream) for upstream in old["upstreams"]):
-            name, upstreams = new["name"].removeprefix("route-"), ", ".join(new["upstreams"])
-            raise Failure(f"the route {name} works now, but none of its new upstreams is healthy: {upstreams}")
+        if is_new_serving or not any(is_serving(old, upstream) for upstream in old["upstreams"]):
+            continue
+        kind, _, name = new["name"].partition("-")
+        if is_upgrade:
+            raise Failure(
+                f"the {kind} {name} works now, but fails a health check with `X-Forwarded-Proto: https` and "
+                f"`Host: {new['host']}`; set `health` to a path that returns 200"
+            )
+        upstreams = ", ".join(new["upstreams"])
+        raise Failure(f"the route {name} works now, but none of its new upstreams is healthy: {upstreams}")
+
+
+def check_authentication(settings: Settings, config: str) -> None:
+    """Rejects a configuration that would serve a protected route to everybody."""
+    for route in settings["routes"]:
+        for key in ("basic_auth", "forward_auth"):
+            if route["options"].get(key) and f"{route['name']}_{key.replace('_', '-')}" not in config:
+                raise Failure(f"the proxy would ignore `{key}` of {route['name']}; update your copy of templates/edge")
 
 
 def certificate_pem(settings: Settings) -> str:
@@ -128,6 +162,7 @@ def proxy_config(settings: Settings) -> tuple[str, str]:
 def prepare() -> None:
     settings = read_settings()
     config, _ = proxy_config(settings)
+    check_authentication(settings, config)
     (RUNTIME / "traefik").mkdir(parents=True, exist_ok=True)
     install(RUNTIME / "tls.pem", certificate_pem(settings))
     install(RUNTIME / ("traefik/routes.yml" if settings["proxy"] == "traefik" else "haproxy.cfg"), config)
@@ -228,7 +263,8 @@ def renew() -> None:
     command = ["certbot", "certonly", "--non-interactive", "--agree-tos", "--keep-until-expiring"]
     command += ["--renew-with-new-domains", f"--cert-name={name}", f"--server={acme['server']}"]
     command += [f"--config-dir={directory}", f"--work-dir={directory}/work", f"--logs-dir={directory}/logs"]
-    result = capture(*command, "--max-log-backups=10", f"--domains={','.join(settings['names'])}", *acme["options"])
+    domains = ",".join(acme.get("names", settings["names"]))
+    result = capture(*command, "--max-log-backups=10", f"--domains={domains}", *acme["options"])
     if result.returncode:
         noise = ("Saving debug log", "Ask for help", "Hint:")
         lines = [line for line in result.stdout.splitlines() if line.strip() and not line.startswith(noise)]

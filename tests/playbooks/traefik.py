@@ -1,7 +1,8 @@
 """Runs the real Traefik with what its Deployment says, against a stand-in for the API of
 Kubernetes that has the objects of a file. In that file's folder lies the certificate.
 Takes that folder and Traefik's path. Behind each Service answer two pods: the first one is
-dead, the second says who it is. Prints Traefik's port for HTTPS and the one for HTTP."""
+dead, the second says who it is. An optional third argument maps Services to the ports
+of other servers for that second pod, in JSON. Prints Traefik's port for HTTPS and the one for HTTP."""
 import base64
 import http.client
 import json
@@ -18,7 +19,8 @@ from urllib.parse import parse_qs, urlsplit
 
 import yaml
 
-folder, program = sys.argv[1:]
+folder, program = sys.argv[1:3]
+own_pods = json.loads(sys.argv[3]) if sys.argv[3:] else {}
 with open(f"{folder}/objects", encoding="utf-8") as text:
     objects = [one for one in yaml.safe_load_all(text) if one]
 
@@ -96,7 +98,7 @@ def pods(service):
         "metadata": {"name": f"{meta['name']}-{address}", "namespace": meta["namespace"], "uid": address, "resourceVersion": "1",
                      "labels": {"kubernetes.io/service-name": meta["name"]}},
         "endpoints": [{"addresses": [address], **ready}], "ports": [{"name": port["name"], "port": number, "protocol": "TCP"}],
-    } for address, number in (("127.0.0.2", free()), ("127.0.0.1", serve(Pod, meta["name"])))]
+    } for address, number in (("127.0.0.2", free()), ("127.0.0.1", own_pods.get(meta["name"]) or serve(Pod, meta["name"])))]
 
 
 reservations = []
@@ -114,12 +116,13 @@ def free():
 for service in [one for one in objects if one["kind"] == "Service"]:
     service["spec"]["clusterIP"] = "10.43.0.1"
     objects += pods(service)
-traefik, settings = ([one for one in objects if one["kind"] == kind and one["metadata"]["name"] == "traefik"][0]
-                     for kind in ("Deployment", "ConfigMap"))
-[name] = settings["data"]
+own = {one["kind"]: one for one in objects if one["metadata"]["name"] == "traefik"}
+traefik = own["Deployment"]
+[volume] = traefik["spec"]["template"]["spec"]["volumes"]
+[(name, content)] = own["Secret" if "secret" in volume else "ConfigMap"]["data"].items()
 os.mkdir(f"{folder}/settings")
 with open(f"{folder}/settings/{name}", "w", encoding="utf-8") as text:
-    text.write(settings["data"][name])
+    text.write(base64.b64decode(content).decode() if "secret" in volume else content)
 [container] = traefik["spec"]["template"]["spec"]["containers"]
 ports = {port["name"]: (port["containerPort"], free()) for port in container["ports"]}
 words, api = [], serve(Api)

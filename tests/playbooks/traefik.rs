@@ -16,6 +16,10 @@ const SHA256: &str = "3b807f754028a8c3df7e3f3abc88c441b33dc6d85601ec14faaca91b10
 const CERTIFICATE: &str = r"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 \
     -subj /CN=app -addext subjectAltName=DNS:*.ailakshya.in -keyout tls.key -out tls.crt";
 
+pub(super) fn traefik_program() -> String {
+    conda_program("traefik", VERSION, SHA256)
+}
+
 struct IngressFixture {
     _traefik: MockServer,
     settings: tempfile::TempDir,
@@ -36,7 +40,7 @@ impl IngressFixture {
         assert!(output.status.success(), "{output:?}");
         fs::write(settings.path().join("objects"), objects).unwrap();
         let dir = settings.path().to_string_lossy();
-        let (python, traefik) = (python_with(&["PyYAML==6.0.3"]), conda_program("traefik", VERSION, SHA256));
+        let (python, traefik) = (python_with(&["PyYAML==6.0.3"]), traefik_program());
         let traefik = MockServer::start_with(&python, "traefik.py", &[&dir, &traefik]);
         let (https, http) =
             traefik.port.split_once(' ').unwrap_or_else(|| panic!("Traefik ended at its start"));

@@ -2,10 +2,11 @@
 
 use std::net::SocketAddrV4;
 
+use super::options::{self, is_url_path};
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
-use crate::inventory::product::edge::{HTTP_OPTIONS, Route};
+use crate::inventory::product::edge::{HTTP_OPTIONS, Route, covers, is_wildcard};
 
 const CODE: &str = "HAC-E266";
 
@@ -13,18 +14,19 @@ pub(crate) fn routes(inventory: &Inventory) -> Vec<Problem> {
     let (routes, mut problems) = (Route::all(inventory, &inventory.hosts()), Vec::new());
     for (index, route) in routes.iter().enumerate() {
         problems.extend(invalid_paths(inventory, route));
-        problems.extend(unsupported_keys(inventory, route));
+        problems.extend(keys_without_edge(inventory, route));
+        if inventory.has_built_in("edge") {
+            problems.extend(options::problems(inventory, &route.table));
+            problems.extend(unknown_auth_server(inventory, route));
+            problems.extend(wildcard_without_certificate(inventory, route));
+            problems.extend(routes.iter().find_map(|other| open_way_around(inventory, route, other)));
+        }
         problems.extend(routes[..index].iter().find_map(|earlier| duplicate(inventory, earlier, route)));
         if route.name.starts_with("route-") {
             problems.extend(invalid_upstreams(inventory, route));
         }
     }
     problems
-}
-
-fn is_url_path(text: &str, also_allowed: &str) -> bool {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "/-._~".contains(c) || also_allowed.contains(c);
-    text.starts_with('/') && text.chars().all(is_allowed)
 }
 
 fn invalid_paths(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
@@ -40,19 +42,50 @@ fn invalid_paths(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
     prefix.into_iter().chain(health).map(problem).collect()
 }
 
-/// Rejects keys that need an edge, or that only Traefik implements.
-fn unsupported_keys(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
-    let (extra, requirement) = match inventory.setting("edge.proxy") {
-        _ if !inventory.has_built_in("edge") => (Some("path"), "the table [edge]"),
-        Some(proxy) if proxy != "traefik" => (None, "proxy = \"traefik\" in [edge]"),
-        _ => return Vec::new(),
-    };
-    let paths = HTTP_OPTIONS.into_iter().chain(extra).map(|key| route.table.path_of(key));
+fn keys_without_edge(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
+    if inventory.has_built_in("edge") {
+        return Vec::new();
+    }
+    let paths = HTTP_OPTIONS.into_iter().chain(["path"]).map(|key| route.table.path_of(key));
     let problem = |path: String| {
-        let message = format!("`{path}` requires {requirement}");
-        inventory.problem(CODE, &path, message).help("remove the line, or serve the route with Traefik")
+        let message = format!("`{path}` requires the table [edge]");
+        inventory.problem(CODE, &path, message).help("remove the line, or add [edge]")
     };
     paths.filter(|path| inventory.is_written(path)).map(problem).collect()
+}
+
+fn unknown_auth_server(inventory: &Inventory, route: &Route<'_>) -> Option<Problem> {
+    let path = route.table.path_of("forward_auth");
+    let message = format!("`{path}` must be an http:// URL with an IPv4 address or the name of a route");
+    let help = "write \"http://10.0.0.5:9091/verify\", or \"http://NAME/verify\" with the `name` of an [[app]] or [[route]]";
+    (options::valid_auth_url(&route.table).is_some() && route.auth_server.is_none())
+        .then(|| inventory.problem(CODE, &path, message).help(help))
+}
+
+fn wildcard_without_certificate(inventory: &Inventory, route: &Route<'_>) -> Option<Problem> {
+    inventory.setting("edge.certificate").filter(|source| *source == "http01")?;
+    let name = route.names.iter().find(|name| is_wildcard(name))?;
+    let message = format!("an HTTP-01 challenge cannot issue a certificate for the wildcard {name}");
+    let help = "set certificate = \"dns01\", \"provided\" or \"self-signed\" in [edge], or list each name";
+    Some(inventory.problem(CODE, &route.table.path_of("names"), message).help(help))
+}
+
+/// Warns if `other` reaches a server of `route` under the same host name without authentication. A server
+/// can read a path such as `/public/%2e%2e/admin` differently than the proxy does.
+fn open_way_around(inventory: &Inventory, route: &Route<'_>, other: &Route<'_>) -> Option<Problem> {
+    let key = options::auth_key(&route.table).filter(|_| options::auth_key(&other.table).is_none())?;
+    let upstream = route.upstreams.intersection(&other.upstreams).next()?;
+    let shares = |name: &&String| other.names.iter().any(|own| covers(own, name) || covers(name, own));
+    let name = route.names.iter().find(shares).filter(|_| route.path != other.path)?;
+    let message = format!("requests for {name}{} reach {upstream} without authentication", other.path);
+    let problem = inventory.problem("HAC-W450", &route.table.path_of(key), message).warning();
+    let problem =
+        problem.also(inventory.span(&other.table.path_of("names")), "the route without authentication");
+    Some(
+        problem.help(
+            "protect both routes, because a crafted path can lead from one to the other inside the server",
+        ),
+    )
 }
 
 fn duplicate(inventory: &Inventory, earlier: &Route<'_>, route: &Route<'_>) -> Option<Problem> {

@@ -4,4 +4,6 @@
 //! reads them back.
 
 pub(crate) mod checks;
+pub(crate) mod filters;
+pub(crate) mod options;
 pub(crate) mod status;

@@ -75,7 +75,9 @@ fn add_route(section: &mut StatusSection, route: &Route<'_>, reports: &BTreeMap<
     let views =
         reports.iter().filter_map(|(host, one)| Some((host, one.healthy_upstreams.get(&route.name)?)));
     let Some((host, healthy)) = views.min_by_key(|(_, healthy)| healthy.len()) else { return };
-    let url = format!("{}{}", route.names.first().map_or("", String::as_str), route.path);
+    // With only wildcards, `host` is not a name from the inventory.
+    let name = route.names.get(&route.host).or(route.names.first());
+    let url = format!("{}{}", name.map_or("", String::as_str), route.path);
     let unhealthy: Vec<&str> =
         route.upstreams.iter().filter(|upstream| !healthy.contains(upstream)).map(String::as_str).collect();
     let severity = match (healthy.len(), unhealthy.len()) {

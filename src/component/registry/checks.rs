@@ -98,6 +98,7 @@ const RULES: &[Rule] = &[
     k3s::missing_kubernetes_roles,
     ingress::single_ingress_replica,
     ingress::certificate_without_hostnames,
+    ingress::http_settings,
     ports::conflicts,
     ports::in_node_port_range,
     ports::etcd_port_overflow,

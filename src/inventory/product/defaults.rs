@@ -83,8 +83,8 @@ fn resolve_edge(tables: &mut BuiltIn) {
         tables.metallb.pool.push(AddressRange::single(vip));
     }
     if tables.cloudflare.enabled.on() && tables.ingress.hostnames.is_empty() {
-        tables.ingress.hostnames.push(tables.cloudflare.hostname.clone());
-        tables.ingress.hostnames.extend(tables.cloudflare.additional_hostnames.iter().cloned());
+        let names = [&tables.cloudflare.hostname].into_iter().chain(&tables.cloudflare.additional_hostnames);
+        tables.ingress.hostnames = names.map(|name| (&**name).into()).collect();
     }
     if tables.firewall.ssh_from.is_empty() {
         tables.firewall.ssh_from.push(Cidr::new(Ipv4Addr::UNSPECIFIED, 0));

@@ -3,9 +3,10 @@
 use std::net::Ipv4Addr;
 
 use crate::inventory::table::table;
+use crate::inventory::time_count::Seconds;
 use crate::inventory::value::Switch;
 use crate::inventory::value::choice::choice;
-use crate::inventory::value::text::{DnsName, Email, Release, SecretName};
+use crate::inventory::value::text::{Email, Release, SecretName, SiteName};
 
 choice! {
     /// The source of the ingress certificate.
@@ -26,8 +27,8 @@ table! {
     Ingress {
         /// enable the component; true if the table is present
         enabled: Switch;
-        /// host names to serve; defaults to those of `[cloudflare]`
-        hostnames: Vec<DnsName>;
+        /// host names to serve, or wildcards such as "*.example.org"; defaults to those of `[cloudflare]`
+        hostnames: Vec<SiteName>;
         /// source of the TLS certificate
         certificate: Certificate = Certificate::Dns01;
         /// contact email address for the CA
@@ -42,5 +43,7 @@ table! {
         replicas: u32 = 2;
         /// also serve resources written for ingress-nginx, which was retired in March 2026
         nginx: bool = false;
+        /// time that a client has to send a request with its body
+        upload_timeout: Seconds = Seconds(3600);
     }
 }

@@ -9,6 +9,7 @@ use minijinja::{Environment, Error, ErrorKind};
 use crate::base::escape::{FILTERS, json_for_yaml, slug};
 use crate::playbook::resource::sha256;
 use crate::secrets::Secrets;
+use crate::secrets::bcrypt::reproducible_hash;
 use crate::secrets::derived_secret::{derived_key, derived_uuid};
 use crate::secrets::scram::{reproducible_client_key, reproducible_verifier};
 
@@ -32,6 +33,10 @@ impl Unwritable {
             None => Self { message: format!("the value {reason}"), hint: "change the value".to_owned() },
         }
     }
+
+    fn into_error(self) -> Error {
+        Error::new(ErrorKind::InvalidOperation, self.message.clone()).with_source(self)
+    }
 }
 
 /// Adds the filters. `secrets` is used to name the secret in an error.
@@ -39,12 +44,14 @@ pub(super) fn register(env: &mut Environment<'static>, secrets: Option<&Arc<Secr
     for (name, filter) in FILTERS {
         let secrets = secrets.cloned();
         env.add_filter(*name, move |value: String| {
-            filter(&value).map_err(|reason| {
-                let source = Unwritable::new(&value, reason, secrets.as_deref());
-                Error::new(ErrorKind::InvalidOperation, source.message.clone()).with_source(source)
-            })
+            filter(&value).map_err(|reason| Unwritable::new(&value, reason, secrets.as_deref()).into_error())
         });
     }
+    let known = secrets.cloned();
+    env.add_filter("bcrypt", move |password: String, account: String| {
+        reproducible_hash(&password, &account)
+            .map_err(|reason| Unwritable::new(&password, reason, known.as_deref()).into_error())
+    });
     env.add_filter("tojson", |value: &Value, indent: Option<Value>, options: Kwargs| {
         minijinja::filters::tojson(value, indent, options).map(|json| json_for_yaml(&json.to_string()))
     });

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use super::name::is_secret_name;
+use crate::secrets::bcrypt;
 
 /// Values that reveal nothing and need no redaction.
 const TRIVIAL_VALUES: &[&str] = &["", "true", "false", "null", "~", "none", "yes", "no", "[]", "{}"];
@@ -15,6 +16,8 @@ pub fn find_secret_span(line: &str) -> Option<Range<usize>> {
         find_sql_password(line),
         find_url_password(line),
         find_prefixed_secret(line),
+        // The rest of the line can hold further hashes.
+        line.find(bcrypt::PREFIX).map(|start| (start, line.len())),
     ];
     at.into_iter().flatten().min().map(|(start, end)| start..end)
 }
