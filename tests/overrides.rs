@@ -47,7 +47,7 @@ fn validate(files: &[(&str, &str)]) -> Vec<String> {
 }
 
 fn resources(project: &TestProject) -> Vec<Resource> {
-    let (files, unreadable) = playbook::files(Some(&project.path().join("playbooks")));
+    let (files, unreadable) = playbook::files(Some(&project.path().join("playbooks")), None);
     assert_eq!(unreadable, []);
     let context = inventory::parse("cluster.toml", VALID_INVENTORY.as_bytes()).unwrap().context();
     expand(&playbook::read(&files).unwrap(), &context, &Renderer::new(None, None)).unwrap()

@@ -41,6 +41,11 @@ fn the_ci_example_plans_applies_and_detects_drift() {
 }
 
 #[test]
+fn secrets_from_before_the_first_contact_reach_only_new_nodes() {
+    run_scenario("first_contact");
+}
+
+#[test]
 fn the_example_environments_are_valid() {
     for (name, is_synchronous) in [("staging", false), ("production", true)] {
         let file = format!("{ROOT}/docs/examples/gitops/{name}.toml");

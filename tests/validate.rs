@@ -46,7 +46,7 @@ fn one_run_names_what_is_wrong_in_every_file() {
     let project = with_playbook(&inventory, MINE.replace("name = \"a\"", "nam = \"a\"").as_bytes());
     let lines = problem_lines(&project);
     let codes: Vec<&str> = lines.iter().map(|line| &line[..8]).collect();
-    assert_eq!(codes, ["HAC-E020", "HAC-W115", "HAC-E063", "HAC-E082"], "{lines:#?}");
+    assert_eq!(codes, ["HAC-E020", "HAC-W115", "HAC-W432", "HAC-E082"], "{lines:#?}");
     let project = TestProject::new(&inventory);
     assert!(
         problem_lines(&project)
@@ -115,7 +115,7 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
             problem_lines(project).into_iter().filter(|line| line.starts_with("HAC-E")).collect();
         assert_eq!(errors, Vec::<String>::new());
     }
-    for project in [create_project(&user("app2", "own")), TestProject::new(&user("app2", "own"))] {
+    for project in [create_project(&user("app2", "own")), TestProject::new(&user("app2", "etcd.rot"))] {
         assert!(problem_lines(&project).concat().contains("HAC-E063"));
     }
     let sealed = TestProject::new(&user("app2", "postgres.supersuer"));

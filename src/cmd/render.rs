@@ -23,11 +23,13 @@ use crate::secrets::Secrets;
 use crate::workspace::Workspace;
 use crate::workspace::connection::connect;
 use crate::workspace::options::Globals;
+use crate::workspace::preview::{describe_placeholder_facts, placeholder_facts};
 use crate::workspace::secrets_access::SecretsAccess;
 
 /// Render a template for one node, with secrets redacted.
 ///
-/// Connects to the node only if the template uses its facts.
+/// Connects to the node only if the template uses its facts. If the node cannot be reached, renders with
+/// default facts and names them in a warning.
 #[derive(Debug, Args)]
 pub(crate) struct RenderArgs {
     /// Name of the template, such as `etcd/member.env.j2`.
@@ -73,13 +75,7 @@ fn print_template(ui: &Ui, workspace: &Workspace, args: &RenderRequest<'_>) -> R
     if !workspace.renderer.has(args.template) {
         return Err(unknown_template_error(workspace, args.template));
     }
-    let mut hosts = workspace.hosts.iter().filter(|host| host.name == args.host);
-    let is_sized = hosts.any(|host| NodeSizing::of(&workspace.inventory, host, &[]).is_some());
-    let facts = if may_use_facts(&workspace.renderer, args.template, is_sized) {
-        gather_facts(ui, workspace, args.host)?
-    } else {
-        Facts::default()
-    };
+    let (facts, has_default_facts) = facts_for(ui, workspace, args)?;
     let referred = workspace.inventory.secrets_referred();
     let of_components = workspace.inventory.secrets_of_components();
     let referred = referred.iter().map(|one| one.name.as_str());
@@ -98,7 +94,13 @@ fn print_template(ui: &Ui, workspace: &Workspace, args: &RenderRequest<'_>) -> R
     for resource in found {
         let text = resource.render(&renderer, args.template, &facts).map_err(render_failure)?;
         let text = sanitize_text(&secrets.mask().redact(&text));
-        ui.json(&json!({ "type": "rendered", "id": resource.id, "template": args.template, "text": text }))?;
+        ui.json(&json!({
+            "type": "rendered",
+            "id": resource.id,
+            "template": args.template,
+            "text": text,
+            "default_facts": has_default_facts,
+        }))?;
         if needs_headings {
             ui.note(&format!("# {}", resource.id));
         }
@@ -150,9 +152,27 @@ fn referenced_templates(text: &str) -> Option<Vec<&str>> {
     Some(names)
 }
 
-fn gather_facts(ui: &Ui, workspace: &Workspace, host: &str) -> Result<Facts, Failure> {
-    let mut observed = block_on(connect::observe_hosts(ui, workspace, &Needs::default().on(&[host])))??;
-    Ok(observed.facts.remove(host).unwrap_or_default())
+/// Returns the facts to render with, and whether they are defaults because the host could not be probed.
+fn facts_for(ui: &Ui, workspace: &Workspace, args: &RenderRequest<'_>) -> Result<(Facts, bool), Failure> {
+    let Some(host) = workspace.hosts.iter().find(|host| host.name == args.host) else {
+        return Ok((Facts::default(), false));
+    };
+    let is_sized = NodeSizing::of(&workspace.inventory, host, &[]).is_some();
+    if !may_use_facts(&workspace.renderer, args.template, is_sized) {
+        return Ok((placeholder_facts(host), false));
+    }
+    let failure = match block_on(connect::observe_hosts(ui, workspace, &Needs::default().on(&[args.host])))? {
+        Ok(mut observed) => return Ok((observed.facts.remove(args.host).unwrap_or_default(), false)),
+        Err(failure) => failure,
+    };
+    let cause = failure.problems.first().map_or(&failure.message, |problem| &problem.message);
+    // The output may differ from the real file, so `--quiet` does not hide this warning.
+    ui.print_error(&sanitize_text(&format!(
+        "warning: cannot read the facts of {}: {cause}\nRendering with default facts: {}.",
+        host.name,
+        describe_placeholder_facts(host)
+    )));
+    Ok((placeholder_facts(host), true))
 }
 
 fn render_failure(error: RenderError) -> Failure {

@@ -1,13 +1,14 @@
 //! The catalog of tables, roles and ports that an inventory may use: the built-in ones and those that
 //! playbooks declare.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use serde_json::{Map, Value as Json};
 
 use super::declaration::{Declaration, Names, declaration, inherited_aliases, read_aliases, rename_settings};
 use super::key::Key;
-use super::port_map::PortRule;
+use super::namesake::{self, BuiltInKind, Namesake};
+use super::port_map::{AllowedClients, PortRule};
 use super::role;
 use super::schema::Schema;
 use super::table::Table as _;
@@ -15,13 +16,17 @@ use crate::base::builtin::{self, SourceFiles};
 use crate::base::problem::Problem;
 use crate::inventory::alias::Aliases;
 use crate::inventory::product::port_map::PORT_MAP;
-use crate::inventory::product::tables::{BuiltIn, TABLES, distinctive_setting};
+use crate::inventory::product::tables::{BuiltIn, TABLES};
 
 #[derive(Debug)]
 pub struct Catalog {
     schema: Schema,
     components: Vec<Declaration>,
     aliases: Aliases,
+    ports: Vec<&'static PortRule>,
+    namesakes: Vec<Namesake>,
+    /// The built-in components whose tables belong to namesakes.
+    pub(super) hidden: Vec<Declaration>,
 }
 
 impl Catalog {
@@ -34,12 +39,20 @@ impl Catalog {
     /// Builds the catalog of `playbooks` and returns it with the errors in their declarations. The catalog is
     /// leaked, because a run builds it once and uses it until exit.
     pub fn of(playbooks: &SourceFiles) -> (&'static Self, Vec<Problem>) {
-        let names = Names { tables: TABLES, roles: role::names().collect() };
-        let (mut components, mut problems) = (Vec::new(), Vec::new());
+        let names = Names { tables: TABLES, roles: role::RESERVED.into() };
+        let namesakes = Self::find_namesakes(playbooks);
+        let (mut components, mut hidden, mut problems) = (Vec::new(), Vec::new(), Vec::new());
         let mut aliases = Aliases::built_in().clone();
         for source in playbooks.values() {
             let (mut declared, errors) = declaration(source, &names);
-            if let Some(copy) = declared.as_mut().filter(|_| !source.is_built_in) {
+            problems.extend(errors);
+            if source.is_built_in && declared.as_ref().is_some_and(|one| is_taken(&namesakes, one.name)) {
+                hidden.extend(declared);
+                continue;
+            }
+            let may_be_copy =
+                !source.is_built_in && !namesakes.iter().any(|one| Arc::ptr_eq(&one.source, source));
+            if let Some(copy) = declared.as_mut().filter(|_| may_be_copy) {
                 let built_in = Self::built_in().aliases();
                 rename_settings(copy, built_in);
                 aliases.extend(inherited_aliases(copy, built_in).into_iter().collect());
@@ -48,11 +61,29 @@ impl Catalog {
                 Ok(declared) => aliases.extend(declared),
                 Err(problem) => problems.push(problem),
             }
-            components.extend(declared.map(with_built_in_settings));
-            problems.extend(errors);
+            components.extend(if may_be_copy { declared.map(with_built_in_settings) } else { declared });
         }
-        let schema = schema(&components);
-        (Box::leak(Box::new(Self { schema, components, aliases })), problems)
+        let (schema, ports) = (schema(&components), ports(&components, &namesakes));
+        (Box::leak(Box::new(Self { schema, components, aliases, ports, namesakes, hidden })), problems)
+    }
+
+    /// Returns the custom playbooks among `playbooks` that have a built-in name without replacing its owner.
+    pub fn find_namesakes(playbooks: &SourceFiles) -> Vec<Namesake> {
+        namesake::find(playbooks, |name| {
+            let built_in = Self::built_in();
+            !role::RESERVED.contains(&name)
+                && built_in.roles().any(|role| role == name)
+                && built_in.components().all(|component| component.name != name)
+        })
+    }
+
+    pub fn namesakes(&self) -> &[Namesake] {
+        &self.namesakes
+    }
+
+    /// Returns true if the table and the role `name` belong to a namesake, and not to the built-in component.
+    pub(crate) fn is_taken(&self, name: &str) -> bool {
+        is_taken(&self.namesakes, name)
     }
 
     pub fn schema(&self) -> &Schema {
@@ -85,28 +116,55 @@ impl Catalog {
     /// Returns all role names, built-in and declared.
     pub fn roles(&self) -> impl Iterator<Item = &'static str> + Clone {
         let of_settings = self.components.iter().flat_map(Declaration::setting_roles).map(|(_, role)| role);
-        role::names().chain(self.components.iter().map(|component| component.name)).chain(of_settings)
+        let is_free = |role: &&str| !self.is_taken(role);
+        let of_components = self.components.iter().map(|component| component.name);
+        role::names().filter(is_free).chain(of_components).chain(of_settings.filter(is_free))
     }
 
     /// Returns the component whose setting assigns `role`. Any other role is returned unchanged.
     pub(crate) fn role_owner<'r>(&self, role: &'r str) -> &'r str {
         let assigns = |component: &&Declaration| component.setting_roles().any(|(_, own)| own == role);
-        self.components.iter().find(assigns).map_or(role, |component| component.name)
+        self.components
+            .iter()
+            .find(assigns)
+            .filter(|_| !self.is_taken(role))
+            .map_or(role, |component| component.name)
     }
 
     /// Returns all listening ports, built-in and declared.
     pub fn ports(&self) -> impl Iterator<Item = &'static PortRule> {
-        PORT_MAP.iter().chain(self.components.iter().flat_map(|component| component.ports))
+        self.ports.iter().copied()
     }
+}
+
+fn is_taken(namesakes: &[Namesake], name: &str) -> bool {
+    namesakes.iter().any(|one| one.name == name && one.has_table && one.built_in != BuiltInKind::Playbook)
+}
+
+/// Returns all port rules. A built-in rule neither listens on the role of a namesake nor admits that role.
+fn ports(components: &[Declaration], namesakes: &[Namesake]) -> Vec<&'static PortRule> {
+    let is_custom =
+        |who: &AllowedClients| matches!(who, AllowedClients::Role(role) if is_taken(namesakes, role));
+    let restrict = |rule: &'static PortRule| -> &'static PortRule {
+        if !rule.from.iter().any(is_custom) {
+            return rule;
+        }
+        let from: Vec<AllowedClients> = rule.from.iter().copied().filter(|who| !is_custom(who)).collect();
+        Box::leak(Box::new(PortRule { from: from.leak(), ..rule.clone() }))
+    };
+    let fixed = PORT_MAP.iter().filter(|rule| !is_taken(namesakes, rule.on)).map(restrict);
+    let declared = components.iter().flat_map(|component| {
+        component
+            .ports
+            .iter()
+            .map(move |rule| if component.source.is_built_in { restrict(rule) } else { rule })
+    });
+    fixed.chain(declared).collect()
 }
 
 /// Adds to a copy of a built-in component the settings that were introduced after the copy was
 /// made, because the built-in templates read them. A copy that lists no runtimes gets the built-in ones.
 fn with_built_in_settings(mut component: Declaration) -> Declaration {
-    let lacks = |name: &str| !component.settings.iter().any(|setting| setting.key.name == name);
-    if component.source.is_built_in || distinctive_setting(component.name).is_some_and(lacks) {
-        return component;
-    }
     let original = Catalog::built_in().components().find(|original| original.name == component.name);
     for setting in original.iter().flat_map(|original| &original.settings) {
         if let Some(own) = component.settings.iter_mut().find(|own| own.key.name == setting.key.name) {

@@ -336,6 +336,16 @@ const CODES: &[(&str, &str)] = &[
         "HAC-W153",
         "A template fails with the placeholder facts of `validate`. It may work with a node's real facts.",
     ),
+    ("HAC-W430", "A custom playbook has the name of a built-in playbook or role, and is not a copy of it."),
+    (
+        "HAC-E431",
+        "The inventory enables a built-in component whose name or role belongs to a custom playbook.",
+    ),
+    ("HAC-W432", "The inventory refers to a secret, and no secrets file exists yet. `plan` needs the value."),
+    (
+        "HAC-W433",
+        "A default version has no built-in checksum, and no cluster.lock exists yet. `plan` needs it.",
+    ),
     ("HAC-W154", "A template that no step uses has a syntax error."),
     (
         "HAC-E155",

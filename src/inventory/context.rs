@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use super::dns_records::dns_records;
 use super::host::Host;
 use super::memory::reservations;
+use super::namesake::{BUILT_IN_VIEW, with_built_in_hosts};
 use super::ports::{ports, reach};
 use super::quorum::Votes;
 use super::tables::Tables;
@@ -33,6 +34,7 @@ pub(super) fn context(tables: &Tables, hosts: &[Host]) -> Value {
         _ => Map::new(),
     };
     context.insert("computed".to_owned(), computed(tables, hosts));
+    context.extend(tables.built_in_view().map(|view| (BUILT_IN_VIEW.to_owned(), view)));
     let reservations = reservations(tables);
     context.insert(
         "hosts".to_owned(),
@@ -56,7 +58,9 @@ pub fn template_variables(context: &Value) -> TemplateValue {
         let apps: Vec<_> = indices.filter_map(|index| apps.get_item(&index).ok()).collect();
         minijinja::context! { apps => TemplateValue::from(apps), ..host }
     };
-    minijinja::context! { hosts => hosts.map(with_apps).collect::<TemplateValue>(), ..variables }
+    with_built_in_hosts(
+        minijinja::context! { hosts => hosts.map(with_apps).collect::<TemplateValue>(), ..variables },
+    )
 }
 
 fn computed(tables: &Tables, hosts: &[Host]) -> Value {

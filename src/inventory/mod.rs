@@ -65,6 +65,7 @@ pub(crate) mod time_count;
 pub(crate) mod value;
 mod virtual_router;
 pub mod alias;
+pub mod namesake;
 pub mod origin;
 pub mod product;
 

@@ -53,6 +53,25 @@ pub(super) const RULES: &[Rule] = &[
 /// any Kubernetes node.
 pub(crate) const IN_KUBERNETES: [&str; 4] = ["k3s_node", "metallb", "ingress", "cloudflare"];
 
+/// The roles that no custom playbook has ever been able to declare. Do not extend this list: a user may already
+/// have a table with the name of a new role.
+pub(super) const RESERVED: [&str; 14] = [
+    "base",
+    "truenas",
+    "firewall",
+    "pki",
+    "etcd",
+    "postgres",
+    "patroni",
+    "keepalived",
+    "k3s_node",
+    "k3s",
+    "k3s_agent",
+    "metallb",
+    "ingress",
+    "cloudflare",
+];
+
 /// Returns the names of the built-in roles.
 pub(super) fn names() -> impl Iterator<Item = &'static str> + Clone {
     RULES.iter().map(|(role, _)| *role)

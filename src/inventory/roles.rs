@@ -52,6 +52,7 @@ fn with_component_roles(
             };
             let assigned = component
                 .setting_roles()
+                .filter(|(_, role)| !tables.catalog.is_taken(role))
                 .filter(|(key, role)| explicit(role).unwrap_or_else(|| is_selected(key)));
             let assigned: Vec<_> = assigned.map(|(_, role)| role).collect();
             let is_default = || !assigned.is_empty() || is_placed_on(component, tables, node, &roles);

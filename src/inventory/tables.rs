@@ -4,20 +4,22 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use serde::Serialize;
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json, json};
 use toml::Spanned;
 use toml::de::DeTable;
 
 use super::catalog::Catalog;
 use super::declaration::Declaration;
 use super::fields::Fields;
+use super::namesake::{BuiltInKind, Namesake};
 use super::port_map::{Number, PortRule};
 use super::reader::Reader;
+use super::role::METRICS_GATEWAY;
 use super::table::Table as _;
 use super::value::address::Cidr;
 use crate::inventory::product::built_image::add_provisional_images;
 use crate::inventory::product::defaults::{admit_containers, container_network, resolve};
-use crate::inventory::product::tables::{BuiltIn, distinctive_setting};
+use crate::inventory::product::tables::BuiltIn;
 
 /// All tables of an inventory. Dereferences to the built-in tables, as in `tables.postgres.port`.
 #[derive(Debug, Clone, Serialize)]
@@ -27,6 +29,9 @@ pub struct Tables {
     /// The table of each component, with defaults filled in.
     #[serde(flatten)]
     declared: BTreeMap<&'static str, Json>,
+    /// The tables of the namesakes. In JSON, they take the place of the disabled built-in tables in `declared`.
+    #[serde(flatten)]
+    custom: BTreeMap<&'static str, Json>,
     #[serde(skip)]
     pub(crate) catalog: &'static Catalog,
     /// The file name of each other region, with its tables or the reason why they cannot be read.
@@ -69,7 +74,7 @@ impl Deref for Tables {
 
 impl PartialEq for Tables {
     fn eq(&self, other: &Self) -> bool {
-        self.built_in == other.built_in && self.declared == other.declared
+        self.built_in == other.built_in && self.declared == other.declared && self.custom == other.custom
     }
 }
 
@@ -89,10 +94,12 @@ impl Tables {
         let declared = catalog
             .components()
             .map(|component| (component.name, component.read(table.get(component.name), &known, reader)));
-        let mut declared: BTreeMap<_, _> = declared.collect();
+        let (custom, mut declared): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            declared.partition(|(name, _)| catalog.is_taken(name));
+        declared.extend(catalog.hidden.iter().map(|hidden| (hidden.name, hidden.read(None, &known, reader))));
         add_provisional_images(declared.get_mut("app"));
         admit_containers(&mut built_in, &declared, &reader.spans);
-        Self { built_in, declared, catalog, other_regions: Vec::new() }
+        Self { built_in, declared, custom, catalog, other_regions: Vec::new() }
     }
 
     /// Returns the networks that local clients connect from: the LANs, the pods and the containers.
@@ -107,7 +114,36 @@ impl Tables {
 
     /// Returns the table of `component`, with defaults filled in.
     pub(crate) fn of(&self, component: &Declaration) -> &Json {
-        &self.declared[component.name]
+        self.custom.get(component.name).unwrap_or_else(|| &self.declared[component.name])
+    }
+
+    /// Returns the built-in tables and the empty roles that built-in files read instead of those of the
+    /// namesakes, if there are any.
+    pub(super) fn built_in_view(&self) -> Option<Json> {
+        let hidden = || self.catalog.hidden.iter();
+        let tables: Map<_, _> =
+            hidden().map(|one| (one.name.to_owned(), self.declared[one.name].clone())).collect();
+        let of_settings = hidden().flat_map(Declaration::setting_roles).map(|(_, role)| role);
+        // A role that an enabled component needs has its own error, and hiding the role would cause others.
+        let is_contested = |role: &str| {
+            self.catalog
+                .namesakes()
+                .iter()
+                .any(|one| one.name == role && self.table_blocked_by(one).is_some())
+        };
+        let roles = self.custom.keys().copied().filter(|role| !is_contested(role)).chain(of_settings);
+        let with: Map<_, _> = roles.map(|role| (role.to_owned(), json!([]))).collect();
+        (!with.is_empty()).then(|| json!({ "tables": tables, "with": with }))
+    }
+
+    /// Returns the enabled built-in table that cannot work while `namesake` has its name.
+    pub(crate) fn table_blocked_by<'n>(&self, namesake: &'n Namesake) -> Option<&'n str> {
+        let table = match namesake.built_in {
+            BuiltInKind::Playbook => return None,
+            BuiltInKind::Role if namesake.name == METRICS_GATEWAY => "monitoring",
+            BuiltInKind::Role | BuiltInKind::Component => Catalog::built_in().role_owner(&namesake.name),
+        };
+        self.has_built_in(table).then_some(table)
     }
 
     /// Returns the components that declare a table and are enabled in this inventory.
@@ -115,28 +151,30 @@ impl Tables {
         self.catalog.components().filter(|component| component.is_enabled_by(self.of(component)))
     }
 
-    /// Returns the enabled tables of the component `name`.
+    /// Returns the enabled tables of the component `name`. The table of a namesake does not count.
     pub(crate) fn enabled_tables(&self, name: &str) -> Vec<DeclaredTable<'_>> {
-        let component = self.catalog.components().filter(|component| component.name == name);
+        let component = self
+            .catalog
+            .components()
+            .filter(|component| component.name == name && !self.custom.contains_key(name));
         let tables = component.flat_map(|component| component.tables(self.of(component)));
         let enabled = tables.filter(|(_, values)| values["enabled"] == true);
         enabled.map(|(path, values)| DeclaredTable { path, values }).collect()
     }
 
-    /// Returns true if the component `name` is enabled, and is not a user's unrelated playbook of that name.
+    /// Returns true if the built-in component `name`, or a copy of it, is enabled.
     pub(crate) fn has_built_in(&self, name: &str) -> bool {
-        let is_built_in = |table: &DeclaredTable<'_>| {
-            distinctive_setting(name).is_none_or(|key| table.values.get(key).is_some())
-        };
-        self.enabled_tables(name).iter().any(is_built_in)
+        !self.enabled_tables(name).is_empty()
     }
 
     /// Returns true if the playbook `name` declares its own table.
     pub fn declares(&self, name: &str) -> bool {
         self.catalog.components().any(|component| component.name == name)
+            && self.catalog.namesakes().iter().all(|namesake| namesake.name != name || namesake.has_table)
     }
 
-    /// Returns a value from a component's table, by a path such as `timescaledb.port`.
+    /// Returns a value from a component's table, by a path such as `timescaledb.port`. The table of a
+    /// namesake does not count.
     pub(crate) fn setting(&self, path: &str) -> Option<&Json> {
         let (table, key) = path.split_once('.')?;
         self.declared.get(table)?.get(key)
@@ -170,14 +208,18 @@ impl Tables {
             Number::Application => None,
             Number::Key(_, of) => of(self),
             Number::Member(_, of) => Some(of(self)),
-            Number::Setting(path) => u16::try_from(self.setting(path)?.as_u64()?).ok(),
+            Number::Setting(path) => {
+                let (table, key) = path.split_once('.')?;
+                let custom = self.custom.get(table).filter(|_| self.catalog.role_owner(row.on) == table);
+                u16::try_from(custom.map_or_else(|| self.setting(path), |table| table.get(key))?.as_u64()?)
+                    .ok()
+            }
         }
     }
 
-    /// Returns whether the inventory enables the built-in monitoring. A user's unrelated playbook of the same
-    /// name does not count; it is recognized by a secret, because secrets are not inherited.
+    /// Returns whether the inventory enables the built-in monitoring.
     pub(crate) fn is_monitored(&self) -> bool {
-        self.enabled_components().any(|component| component.name == "monitoring")
+        self.has_built_in("monitoring")
             && self.setting("monitoring.exporter_password").is_some_and(Json::is_string)
     }
 }

@@ -15,12 +15,19 @@ pub struct OutdatedSecrets {
     pub host_generation: u64,
     /// The version (generation) number of the local secrets.
     pub local_generation: u64,
+    /// Whether the local secrets were created without contact to the hosts.
+    pub is_provisional: bool,
 }
 
 impl OutdatedSecrets {
     fn text(&self) -> String {
-        let Self { host, host_generation: given, local_generation: own } = self;
-        if given > own {
+        let Self { host, host_generation: given, local_generation: own, is_provisional } = self;
+        if *is_provisional {
+            format!(
+                "the local secrets were created without contact to the nodes, and {host} was set up with other \
+                 secrets; nothing was changed"
+            )
+        } else if given > own {
             format!(
                 "the local secrets (generation {own}) are older than those applied to {host} \
                  (generation {given}); nothing was changed"
@@ -35,7 +42,7 @@ impl OutdatedSecrets {
 
     pub fn hint(&self) -> String {
         let newest = "get the latest secrets file with `git pull`, or copy it from the machine that ran the last apply";
-        if self.host_generation > self.local_generation {
+        if self.host_generation > self.local_generation && !self.is_provisional {
             newest.to_owned()
         } else {
             format!("{newest}; then repeat your change")
@@ -49,10 +56,12 @@ impl ObservedState {
     /// the check, the result names the host with the newest generation.
     pub fn find_outdated_secrets(&self, secrets: &Secrets) -> Option<OutdatedSecrets> {
         let check_host = |(host, ledger): (&str, &LedgerHeader)| {
-            let applied = ledger.secrets.as_deref().filter(|given| !secrets.descends_from(given))?;
-            Some(OutdatedSecrets {
+            let (applied, is_provisional) = (ledger.secrets.as_deref(), secrets.is_provisional());
+            // Provisional secrets have a generation, so a ledger without one was written with other secrets.
+            applied.map_or(is_provisional, |given| !secrets.descends_from(given)).then(|| OutdatedSecrets {
+                is_provisional,
                 host: host.to_owned(),
-                host_generation: generation_number(Some(applied)),
+                host_generation: generation_number(applied),
                 local_generation: generation_number(secrets.generation()),
             })
         };

@@ -2,6 +2,7 @@
 
 use super::data::DATA_BACKUP;
 use super::model::Playbook;
+use crate::inventory::namesake::coexisting_name;
 
 const FIRST_BACKUP: &str = "data-first-backup";
 
@@ -19,8 +20,9 @@ pub(super) fn order_around_backups(playbooks: &mut [Playbook]) {
             owners.push(playbook.name.to_string());
         }
     }
-    if let Some(first_backup) = playbooks.iter_mut().find(|playbook| playbook.name == FIRST_BACKUP) {
-        first_backup.needs.extend(owners);
+    let position = |name: &str| playbooks.iter().position(|playbook| playbook.name == name);
+    if let Some(first_backup) = position(&coexisting_name(FIRST_BACKUP)).or_else(|| position(FIRST_BACKUP)) {
+        playbooks[first_backup].needs.extend(owners);
     }
 }
 

@@ -17,6 +17,7 @@ mod data;
 mod data_order;
 mod model;
 mod monitoring;
+mod namesakes;
 mod output;
 mod patch;
 mod read;
@@ -43,13 +44,16 @@ use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::problem::{Problem, Problems};
 use crate::base::span::Source;
 use crate::inventory::alias::{Aliases, Scope};
-use crate::inventory::decode;
+use crate::inventory::namesake::replaced_playbooks;
+use crate::inventory::{Catalog, decode};
 
 /// Returns the text of every playbook and patch, and the errors of unreadable files.
 ///
-/// A playbook in `overrides` replaces the built-in file of the same name. A patch never does.
-pub fn files(overrides: Option<&Path>) -> (SourceFiles, Vec<Problem>) {
-    let (mut files, mut problems) = (builtin::playbooks(), Vec::new());
+/// A copy of a built-in playbook in `overrides` replaces the original. A patch or a namesake never does.
+/// `templates` is the user's template directory.
+pub fn files(overrides: Option<&Path>, templates: Option<&Path>) -> (SourceFiles, Vec<Problem>) {
+    let (mut files, mut problems, mut custom) = (builtin::playbooks(), Vec::new(), Vec::new());
+    let has_template = |name: &str| templates.is_some_and(|dir| dir.join(name).exists());
     let user_files = overrides.and_then(|dir| dir.read_dir().ok()).into_iter().flatten().flatten();
     for path in user_files.map(|entry| entry.path()) {
         let name = path.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
@@ -62,15 +66,25 @@ pub fn files(overrides: Option<&Path>) -> (SourceFiles, Vec<Problem>) {
         match text.and_then(|bytes| decode(&display_path, &bytes).map(str::to_owned)) {
             Ok(text) => {
                 let source = Source::normalized(display_path, &text);
-                let is_patch = patch::is_patch(&source);
-                let name = if is_patch { name } else { current_file_name(name) };
-                if let Some(built_in) = files.insert(name.clone(), source).filter(|_| is_patch) {
-                    files.insert(format!("{name} (built-in)"), built_in);
+                if patch::is_patch(&source) {
+                    custom.push((name, source));
+                    continue;
                 }
+                for replaced in
+                    replaced_playbooks(name.trim_end_matches(".toml"), &source.text, &has_template)
+                {
+                    files.remove(&format!("{replaced}.toml"));
+                }
+                custom.push((current_file_name(name), source));
             }
             // Skip hidden files, which editors use for their locks and temporary copies.
             Err(_) if name.starts_with('.') => {}
             Err(problem) => problems.push(problem),
+        }
+    }
+    for (name, source) in custom {
+        if let Some(built_in) = files.insert(name.clone(), source).filter(|other| other.is_built_in) {
+            files.insert(format!("{name} (built-in)"), built_in);
         }
     }
     (files, problems)
@@ -94,6 +108,10 @@ pub fn read(files: &SourceFiles) -> Result<Vec<Playbook>, Problems> {
             Err(Problems(mut more)) => problems.append(&mut more),
         }
     }
+    let found = Catalog::find_namesakes(files);
+    for namesake in &found {
+        namesakes::separate(&mut playbooks, namesake);
+    }
     // Apply patches only if all playbooks were read. Patching an unreadable playbook would add a misleading
     // error.
     if problems.is_empty() {
@@ -104,7 +122,9 @@ pub fn read(files: &SourceFiles) -> Result<Vec<Playbook>, Problems> {
     problems.extend(check::check_references(&playbooks));
     problems.extend(check::check_groups(&playbooks));
     Problems::check(problems)?;
-    data_order::order_around_backups(&mut playbooks);
+    if found.iter().all(|namesake| namesake.name != DATA_BACKUP) {
+        data_order::order_around_backups(&mut playbooks);
+    }
     Ok(playbooks)
 }
 

@@ -30,6 +30,8 @@ pub struct Playbook {
     pub on_span: Range<usize>,
     /// The playbooks that run first, from both `needs` and `after`.
     pub needs: Vec<String>,
+    /// The entries of `needs` that only set an order.
+    pub(super) after: Vec<String>,
     /// The span of each entry of `needs`.
     pub need_spans: Vec<Range<usize>>,
     /// Whether dependent playbooks wait until this playbook has been attempted on all nodes.

@@ -215,6 +215,7 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
     Playbook {
         need_spans: needs().map(Text::span).collect(),
         needs: needs().map(|name| name.get_ref().clone()).collect(),
+        after: header.after.iter().map(|name| name.get_ref().clone()).collect(),
         on_span: header.on.as_ref().map_or_else(|| span.clone(), Text::span),
         on: header.on.map_or_else(|| header.name.to_string(), Text::into_inner),
         name: header.name,

@@ -33,6 +33,8 @@ struct StoredSecrets {
     generations: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     recovered: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    provisional: bool,
     values: Values,
     /// The replaced values, which are kept until every host has the new ones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -104,6 +106,7 @@ pub(super) fn parse(text: &str) -> Result<Secrets, usize> {
         }),
         generations: disk.generations,
         recovered: disk.recovered,
+        provisional: disk.provisional,
     })
 }
 
@@ -114,6 +117,7 @@ pub(super) fn serialize_secrets(secrets: &Secrets) -> std::io::Result<Secret> {
         authority_key: secrets.authority.key_pem.expose().to_owned(),
         generations: secrets.generations.clone(),
         recovered: secrets.recovered,
+        provisional: secrets.provisional,
         values: expose_values(secrets),
         previous: secrets
             .previous

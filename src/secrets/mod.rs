@@ -155,6 +155,8 @@ pub struct Secrets {
     generations: Vec<String>,
     /// True from the time `secrets recover` rebuilds the file until an `apply` has completed on every host.
     recovered: bool,
+    /// True if the file was created without contact to the hosts, until a plan has checked that they are new.
+    provisional: bool,
 }
 
 impl Secrets {
@@ -167,7 +169,24 @@ impl Secrets {
             ca_rotation: None,
             generations: Vec::new(),
             recovered: false,
+            provisional: false,
         })
+    }
+
+    /// Generates secrets for hosts that may already have other ones. They start with a generation, so that a
+    /// host's ledger shows whether it received them.
+    pub fn generate_provisional(cluster: &str, now: u64) -> Result<Self, SecretsError> {
+        Ok(Self { provisional: true, ..Self::generate(cluster, now)? }.with_generation(1))
+    }
+
+    pub fn is_provisional(&self) -> bool {
+        self.provisional
+    }
+
+    /// Returns the same generation of the secrets, no longer provisional.
+    #[must_use]
+    pub fn confirmed(&self) -> Self {
+        Self { provisional: false, ..self.clone() }
     }
 
     /// Returns the current and previous values of a secret, newest first. A host may have any of

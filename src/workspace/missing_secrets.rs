@@ -2,11 +2,14 @@
 //!
 //! A secret is generated only if no host can have been set up with a different value. Otherwise it
 //! is reported as lost, because a new value would lock out the existing clients.
+//!
+//! A file that is created without contact to the hosts is provisional. The same check then runs in the first
+//! plan, before any host receives a value from that file.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Workspace, external_secrets, recovery_key};
+use super::{Workspace, external_secrets, recovery_key, secrets_access};
 use crate::base::problem::{Problem, Problems};
 use crate::exec::now;
 use crate::inventory::product::proxmox::Guest;
@@ -34,6 +37,7 @@ impl Workspace {
             self.create_secrets_file(observed, ui)?;
         }
         self.check_secrets_current(observed)?;
+        self.confirm_provisional_secrets(observed)?;
         self.generate_missing_secrets(observed, ui)?;
         if let Some(stage) = self.secrets.as_ref().and_then(|secrets| secrets.ca_rotation_stage()) {
             ui.note(&format!("CA rotation is in progress, {}.", stage.description()));
@@ -49,6 +53,26 @@ impl Workspace {
     /// `secrets set` needs a file to store them in.
     pub(crate) fn init_secrets(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
         self.create_secrets_file(observed, ui)?;
+        if self.list_secrets_to_enter(ui) { Ok(()) } else { self.ensure_secrets(observed, ui) }
+    }
+
+    /// Creates a provisional secrets file. `cause` is the failure to check the hosts, which is returned if this
+    /// machine has applied the cluster before.
+    pub(crate) fn init_provisional_secrets(&mut self, cause: Failure, ui: &Ui) -> Result<(), Failure> {
+        let Some(secrets) = secrets_access::provisional_secrets(&self.file, self.name())? else {
+            let hint = "this machine has applied the cluster before, so restore its secrets file";
+            return Err(cause.hint(hint).hint(RECOVER_HINT));
+        };
+        let cause = cause.problems.first().map_or(&cause.message, |problem| &problem.message);
+        ui.note(&format!("warning: {cause}"));
+        self.store_new_secrets(secrets, ui)?;
+        ui.note(secrets_access::PROVISIONAL_NOTE);
+        self.list_secrets_to_enter(ui);
+        Ok(())
+    }
+
+    /// Prints the missing secrets that cannot be generated, and returns whether there are any.
+    fn list_secrets_to_enter(&self, ui: &Ui) -> bool {
         let stored = self.secrets.iter().flat_map(|secrets| secrets.iter()).map(|(name, _)| name);
         let stored: Vec<&str> = stored.collect();
         let mut given = self.inventory.secrets_given();
@@ -58,18 +82,42 @@ impl Workspace {
                 "`{path}` cannot be generated. Enter its value with `hacluster secrets set {name}`."
             ));
         }
-        if given.is_empty() { self.ensure_secrets(observed, ui) } else { Ok(()) }
+        !given.is_empty()
     }
 
-    /// Creates the secrets file, provided that most hosts are reachable and none of them has a
-    /// ledger.
-    fn create_secrets_file(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
-        let path = self.secrets_path();
-        let file_name = path.display();
+    /// Accepts a provisional file under the conditions for creating a file, or if the hosts have received it.
+    fn confirm_provisional_secrets(&mut self, observed: &ObservedState) -> Result<(), Failure> {
+        if !self.secrets.as_deref().is_some_and(Secrets::is_provisional) {
+            return Ok(());
+        }
+        // `check_secrets_current` has established that every readable ledger records these secrets.
+        if observed.ledger_heads().next().is_none() {
+            self.check_hosts_are_new(observed)?;
+        }
+        if self.can_write_files {
+            let _lock = self.store.lock()?;
+            if let Some(confirmed) = self.store.load()?.as_ref().map(Secrets::confirmed) {
+                self.store.replace(&confirmed)?;
+                self.use_secrets(confirmed);
+            }
+        }
+        Ok(())
+    }
+
+    /// Describes a secrets file that is missing or provisional.
+    pub(crate) fn describe_unconfirmed_secrets(&self) -> String {
+        let state =
+            if self.secrets.is_some() { "was created without contact to the nodes" } else { "is missing" };
+        format!("{} {state}", self.secrets_path().display())
+    }
+
+    /// Fails unless most hosts are reachable and none of them has a ledger.
+    pub(crate) fn check_hosts_are_new(&self, observed: &ObservedState) -> Result<(), Failure> {
+        let file = self.describe_unconfirmed_secrets();
+        let (theirs, subject) =
+            if self.secrets.is_some() { ("other secrets", "other secrets ") } else { ("it", "") };
         if let Some((host, _)) = observed.facts.iter().find(|(_, facts)| facts.ledger.is_some()) {
-            return Err(
-                self.lost_secrets_error(format!("{file_name} is missing, but {host} was set up with it"))
-            );
+            return Err(self.lost_secrets_error(format!("{file}, but {host} was set up with {theirs}")));
         }
         // A hypervisor without a ledger has not created its guests yet.
         let is_uncreated = |guest: &Guest<'_>| {
@@ -80,21 +128,30 @@ impl Workspace {
         let (down, total) = (observed.unreachable.len() - uncreated, self.hosts.len());
         if observed.facts.len() <= down {
             return Err(self.lost_secrets_error(format!(
-                "{file_name} is missing and may be in use on unreachable nodes ({down} of {total})"
+                "{file} and {subject}may be in use on unreachable nodes ({down} of {total})"
             )));
         }
+        Ok(())
+    }
+
+    fn create_secrets_file(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
+        self.check_hosts_are_new(observed)?;
         let secrets = Secrets::generate(self.name(), now())?;
         if !self.can_write_files {
             self.use_unsaved_secrets(secrets, &BUILTIN_SECRETS);
             return Ok(());
         }
+        self.store_new_secrets(secrets, ui)
+    }
+
+    fn store_new_secrets(&mut self, secrets: Secrets, ui: &Ui) -> Result<(), Failure> {
         let _lock = self.store.lock()?;
         self.store.create(&secrets)?;
         let advice = match self.store.form()? {
             Some(SecretsFileForm::Encrypted) => "The file is encrypted, so keep it with the inventory",
             _ => "Keep the file safe and out of git",
         };
-        ui.note(&format!("Created {file_name} with the cluster's secrets. {advice}."));
+        ui.note(&format!("Created {} with the cluster's secrets. {advice}.", self.secrets_path().display()));
         recovery_key::warn_if_single_recipient(ui, &self.inventory);
         self.use_secrets(secrets);
         Ok(())
@@ -193,7 +250,8 @@ impl Workspace {
     /// Returns a problem for each secret that the inventory refers to and that does not exist.
     ///
     /// An encrypted file is not decrypted, so in that case only likely misspellings of built-in secret names
-    /// are reported.
+    /// are reported. Without any file, the other references are warnings, because the user cannot have entered
+    /// the values yet.
     pub(crate) fn undefined_secret_problems(&self) -> Vec<Problem> {
         let referred = self.inventory.secrets_referred();
         let names = referred.iter().map(|one| one.name.as_str());
@@ -206,15 +264,29 @@ impl Workspace {
                 let stored: Vec<&str> = secrets.iter().map(|(name, _)| name).collect();
                 self.unknown_secret_problems(&missing(&stored), &stored)
             }
-            Ok(None) => self.unknown_secret_problems(&missing(&BUILTIN_SECRETS), &BUILTIN_SECRETS),
-            Ok(Some(SecretsFileForm::Encrypted)) => {
-                let typos = missing(&BUILTIN_SECRETS)
-                    .into_iter()
-                    .filter(|name| nearest(name, BUILTIN_SECRETS.into_iter()).is_some());
-                self.unknown_secret_problems(&typos.collect::<Vec<_>>(), &BUILTIN_SECRETS)
+            Ok(form) => {
+                let is_typo = |name: &&str| nearest(name, BUILTIN_SECRETS.into_iter()).is_some();
+                let (typos, others): (Vec<_>, Vec<_>) =
+                    missing(&BUILTIN_SECRETS).into_iter().partition(is_typo);
+                let pending = referred
+                    .iter()
+                    .filter(|one| form.is_none() && one.written && others.contains(&&*one.name));
+                let mut problems = self.unknown_secret_problems(&typos, &BUILTIN_SECRETS);
+                problems.extend(pending.map(|one| self.pending_secret_warning(one)));
+                problems
             }
             Err(_) => Vec::new(),
         }
+    }
+
+    fn pending_secret_warning(&self, SecretReference { name, path, .. }: &SecretReference) -> Problem {
+        let message = format!(
+            "the secret {name} has no value yet, because {} does not exist",
+            self.secrets_path().display()
+        );
+        let help =
+            format!("for a new cluster, enter the value with `hacluster secrets set {name}` before `plan`");
+        self.inventory.problem("HAC-W432", path, message).warning().help(help)
     }
 
     /// Fails if the hosts have received newer secrets than the local file holds, because `apply` would revert

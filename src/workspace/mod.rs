@@ -17,6 +17,7 @@ pub(crate) mod history_entry;
 pub(crate) mod limits;
 pub(crate) mod lock_file;
 pub(crate) mod missing_secrets;
+mod namesakes;
 pub(crate) mod operator_key;
 pub(crate) mod outputs;
 pub(crate) mod overrides;
@@ -345,9 +346,15 @@ impl Workspace {
     }
 }
 
-/// Reports the limits and alerts that the inventory names but no playbook declares.
+/// Reports the limits and alerts that the inventory names but no playbook declares, and the names that both a
+/// custom playbook and an enabled built-in component need.
 fn check_names(inventory: &Inventory, playbooks: &[Playbook]) -> Vec<Problem> {
-    [limits::check_unused_limits(inventory, playbooks), alert_settings::check(inventory, playbooks)].concat()
+    [
+        limits::check_unused_limits(inventory, playbooks),
+        alert_settings::check(inventory, playbooks),
+        namesakes::conflicts(inventory),
+    ]
+    .concat()
 }
 
 /// Reports unused version pins, unpinned downloads and invalid repositories, unless there are other problems already.

@@ -63,7 +63,7 @@ pub(crate) struct Globals {
 
     /// Load custom playbooks from this directory.
     ///
-    /// A file overrides the built-in playbook of the same name [default: playbooks/ next to the
+    /// A copy of a built-in playbook overrides the original [default: playbooks/ next to the
     /// inventory].
     #[arg(long, global = true, value_name = "DIR", env = "HACLUSTER_PLAYBOOKS", hide_env_values = true)]
     pub(crate) playbooks: Option<PathBuf>,

@@ -17,7 +17,10 @@ use crate::report::error::Failure;
 /// Returns a warning for each user's copy of a built-in file, if the built-in file has changed since the copy
 /// was made.
 pub(crate) fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
-    let playbooks = workspace.playbooks.iter().filter(|playbook| !playbook.source.is_built_in);
+    let playbooks = workspace
+        .playbooks
+        .iter()
+        .filter(|playbook| !playbook.source.is_built_in && !workspace.is_namesake(&playbook.name));
     let playbooks = playbooks.map(|playbook| (format!("playbooks/{}.toml", playbook.name), &playbook.source));
     let templates =
         workspace.renderer.overrides().map(|(name, source)| (format!("templates/{name}"), source));
@@ -78,7 +81,8 @@ pub(crate) fn missing_files(workspace: &Workspace) -> Vec<Problem> {
 pub(crate) fn original_resources(workspace: &Workspace) -> Vec<Resource> {
     let is_overridden = |name: &str| {
         let in_use = workspace.playbooks.iter().find(|playbook| playbook.name == name);
-        in_use.is_none_or(|playbook| !playbook.source.is_built_in || !playbook.patches.is_empty())
+        !workspace.is_namesake(name)
+            && in_use.is_none_or(|playbook| !playbook.source.is_built_in || !playbook.patches.is_empty())
     };
     let has_overrides = workspace.playbooks.iter().any(|playbook| is_overridden(&playbook.name));
     if !has_overrides {

@@ -12,6 +12,7 @@ use crate::playbook::expand::Resource;
 use crate::playbook::render::{RenderError, Renderer};
 
 const PLACEHOLDER_SECRET: &str = "placeholder0placeholder0placehol";
+const PLACEHOLDER_INTERFACE: &str = "eth0";
 
 /// Renders templates with placeholders for host facts and secrets.
 pub(crate) struct Preview<'w> {
@@ -121,7 +122,17 @@ fn is_uniform(template: &str) -> bool {
         && printed.all(|variable| ["host.name", "host.address"].contains(&variable) || is_constant(variable))
 }
 
-fn placeholder_facts(host: &Host) -> Facts {
+/// Describes the result of [`placeholder_facts`] for the user.
+pub(crate) fn describe_placeholder_facts(host: &Host) -> String {
+    let HostIdentity { os, os_version, arch, cpus, memory_mib, .. } = placeholder_facts(host).identity;
+    let interface = host.interface.as_deref().unwrap_or(PLACEHOLDER_INTERFACE);
+    format!(
+        "{os} {os_version}, {arch}, {cpus} CPUs, {memory_mib} MiB of memory, interface {interface}, no watchdog"
+    )
+}
+
+/// Returns the facts that are assumed for a node that has not been probed.
+pub(crate) fn placeholder_facts(host: &Host) -> Facts {
     let interface =
         |name: &str, address: String| Interface { name: name.to_owned(), addresses: vec![address] };
     let identity = HostIdentity {
@@ -138,7 +149,7 @@ fn placeholder_facts(host: &Host) -> Facts {
         can_set_clock: true,
         interfaces: vec![
             interface("lo", "127.0.0.1".to_owned()),
-            interface(host.interface.as_deref().unwrap_or("eth0"), host.address.to_string()),
+            interface(host.interface.as_deref().unwrap_or(PLACEHOLDER_INTERFACE), host.address.to_string()),
         ],
         ..HostIdentity::default()
     };

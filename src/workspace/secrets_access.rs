@@ -1,10 +1,11 @@
-//! Locates and reads the secrets for a command. Nothing here creates or changes them.
+//! Locates and reads the secrets for a command. Nothing here writes them.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::external_secrets;
+use super::{external_secrets, state_dir};
 use crate::base::registry::Registry;
+use crate::exec::now;
 use crate::inventory::Inventory;
 use crate::inventory::product::dr::region_files;
 use crate::report::debug_log;
@@ -42,6 +43,17 @@ pub(crate) fn secrets_store(globals: &Globals, inventory: &Inventory) -> Secrets
     // Regions share the secrets of the first, because passwords replicate with the data.
     let first_region = region_files(inventory).first().map(|file| globals.file.with_file_name(file));
     SecretsStore::for_inventory(first_region.as_ref().unwrap_or(&globals.file), recipients, keys)
+}
+
+/// The note for a secrets file that was created without contact to the nodes.
+pub(crate) const PROVISIONAL_NOTE: &str =
+    "The nodes were not checked. The first `plan` refuses this file if they were set up with other secrets.";
+
+/// Generates the secrets of a cluster whose nodes have not been checked. Returns `None` if this machine has
+/// applied the cluster, which therefore has secrets.
+pub(crate) fn provisional_secrets(file: &Path, cluster: &str) -> Result<Option<Secrets>, Failure> {
+    let is_new = state_dir::recorded_runs(file, cluster)?.is_empty();
+    Ok(is_new.then(|| Secrets::generate_provisional(cluster, now())).transpose()?)
 }
 
 /// Returns the playbooks' template context: the inventory, and whether a rotation of secrets is in

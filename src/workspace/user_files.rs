@@ -17,7 +17,8 @@ pub(crate) fn read_playbooks(
     globals: &Globals,
 ) -> Result<(SourceFiles, &'static Catalog, Vec<Problem>), Failure> {
     let custom_dir = resolve_dir(globals.playbooks.as_deref(), &globals.file, "playbooks")?;
-    let (files, mut problems) = playbook::files(custom_dir.as_deref());
+    let templates = globals.templates.clone().unwrap_or_else(|| globals.file.with_file_name("templates"));
+    let (files, mut problems) = playbook::files(custom_dir.as_deref(), Some(&templates));
     // Most runs have no custom playbooks, and can reuse the built-in catalog.
     if custom_dir.is_none() {
         return Ok((files, Catalog::built_in(), problems));

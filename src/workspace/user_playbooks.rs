@@ -1,6 +1,6 @@
 //! Notes and warnings about custom playbooks: overrides, patches, and playbooks that match no node.
 
-use super::{Workspace, overrides};
+use super::{Workspace, namesakes, overrides};
 use crate::base::problem::Problem;
 use crate::playbook::Playbook;
 
@@ -20,6 +20,7 @@ impl Workspace {
         let warnings = self.inventory.warnings().iter().cloned().chain(unused.map(warning));
         let warnings = warnings.chain(overrides::outdated_copies(self)).chain(self.missing_backup_warning());
         let warnings = warnings.chain(self.unused_secret_warnings());
+        let warnings = warnings.chain(namesakes::warnings(&self.inventory, &self.playbooks));
         warnings.filter(|warning| !self.inventory.acknowledges(warning)).collect()
     }
 
@@ -35,6 +36,11 @@ impl Workspace {
                 .map(|patch| format!("playbook {} is patched by {}", playbook.name, patch.name))
         });
         custom.chain(patches).collect()
+    }
+
+    /// Returns true if the playbook `name` is a custom one that has a built-in name, but is not a replacement.
+    pub(super) fn is_namesake(&self, name: &str) -> bool {
+        self.inventory.catalog.namesakes().iter().any(|namesake| namesake.name == name)
     }
 
     /// Returns true if the playbook `name` is built-in and not overridden.

@@ -6,7 +6,7 @@ use super::Workspace;
 use super::lock_file::LockFile;
 use crate::base::problem::{Problem, Problems};
 use crate::base::span::SourceLocation;
-use crate::inventory::{Inventory, nearest};
+use crate::inventory::{Catalog, Inventory, nearest};
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::Kind;
 
@@ -75,11 +75,14 @@ pub(crate) fn invalid_repositories(resources: &[Resource]) -> Vec<Problem> {
 
 /// Fails if the lock file is invalid, or if a version awaits `hacluster pin`.
 pub(crate) fn check_locked(workspace: &Workspace) -> Result<(), Problems> {
-    Problems::check(lock_problems(workspace)).map(drop)
+    Problems::check(lock_problems(workspace, false)).map(drop)
 }
 
 /// Returns the error of an invalid lock file, or else an error for each version that awaits `hacluster pin`.
-pub(crate) fn lock_problems(workspace: &Workspace) -> Vec<Problem> {
+///
+/// With `allows_defaults`, the default version of a built-in playbook is only a warning until a lock file
+/// exists, because the user has made no mistake.
+pub(crate) fn lock_problems(workspace: &Workspace, allows_defaults: bool) -> Vec<Problem> {
     if let Err(problem) = LockFile::read(&workspace.file) {
         return vec![problem];
     }
@@ -92,10 +95,17 @@ pub(crate) fn lock_problems(workspace: &Workspace) -> Vec<Problem> {
             return None;
         }
         let written = |path: &str| workspace.inventory.written(path);
-        let location = written(&format!("{playbook}.version")).or_else(|| written(playbook));
+        let version = written(&format!("{playbook}.version"));
+        let is_pending = allows_defaults
+            && version.is_none()
+            && resource.location.source.is_built_in
+            && Catalog::built_in().components().any(|component| *playbook == component.name)
+            && !LockFile::path(&workspace.file).exists();
+        let location = version.or_else(|| written(playbook));
         let message = format!("{} has no pinned checksum", file.url);
         let SourceLocation { source, span } = location.as_ref().unwrap_or(&resource.location);
         let problem = Problem::error(source, "HAC-E099", span.clone(), message);
+        let problem = if is_pending { Problem { code: "HAC-W433", ..problem }.warning() } else { problem };
         Some(problem.help("run `hacluster pin`, which records the checksum in cluster.lock"))
     };
     workspace.resources.iter().filter_map(problem).collect()

@@ -7,8 +7,11 @@ use std::{fs, io};
 
 use hacluster::inventory::origin::released_line;
 
+use super::examples::{example_names, project_with_examples};
+use super::namesakes::assert_edited_copy_replaces;
 use crate::cli::{TestProject, VALID_INVENTORY};
 use crate::overrides::{codes, problems, write};
+use crate::tier::sample;
 
 const PATRONI: &str = "playbooks/patroni.toml";
 
@@ -16,8 +19,6 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
 }
 
-/// The releases whose files carry no marker of their origin, so that the program needs their fingerprints.
-const UNMARKED_RELEASES: [&str; 2] = ["112e3be", "d008000"];
 const RELEASES: [&str; 3] = ["112e3be", "d008000", "9009f3a2"];
 
 /// Returns the text of each playbook and template of a release by its path, from the git history.
@@ -56,6 +57,27 @@ fn copies_keep_working() {
                 with_copies(&inventory, release, |path| path.starts_with(prefix) && !is_refused(path));
             let ended = project.run(&["validate"]);
             assert_eq!(ended.code, 0, "{release} {prefix}: {}", ended.err);
+        }
+    }
+}
+
+#[test]
+fn the_examples_of_0_2_0_work_with_copies_of_all_its_files() {
+    let project = project_with_examples();
+    for (path, text) in files("9009f3a2") {
+        write(&project, &path, &text);
+    }
+    for name in sample(example_names(), 9) {
+        let ended = project.run(&["--file", &name, "validate"]);
+        assert!(ended.code == 0 && !ended.err.contains("HAC-W430"), "{name}: {}", ended.err);
+    }
+}
+
+#[test]
+fn an_edited_copy_of_every_playbook_of_0_2_0_replaces_it() {
+    for (path, text) in files("9009f3a2") {
+        if let Some(file) = path.strip_prefix("playbooks/") {
+            assert_edited_copy_replaces(file.trim_end_matches(".toml"), &text);
         }
     }
 }
@@ -151,7 +173,7 @@ fn the_program_has_the_fingerprints_of_every_release() {
     let lines = |release: &'static str| {
         files(release).into_iter().map(move |(path, text)| released_line(release, &path, &text))
     };
-    let expected: String = UNMARKED_RELEASES.into_iter().flat_map(lines).collect();
+    let expected: String = RELEASES.into_iter().flat_map(lines).collect();
     let path = root().join("src/inventory/origin/released.txt");
     if std::env::var("HACLUSTER_CASES").is_ok_and(|value| value == "update") {
         fs::write(&path, &expected).unwrap();

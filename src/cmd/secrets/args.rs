@@ -9,7 +9,8 @@ pub(crate) enum SecretsCommand {
     ///
     /// If [secrets] in the inventory lists recipients, secrets.toml is encrypted to secrets.age. The
     /// plaintext file is deleted only after the encrypted file has been read back. Before generating
-    /// secrets, this command connects to the nodes to check that none was set up with other secrets.
+    /// secrets, this command connects to the nodes to check that none was set up with other secrets. If
+    /// the nodes are unreachable, the first `plan` makes that check.
     Init,
     /// List the name, kind and uses of each secret, without its value.
     List,
@@ -23,7 +24,7 @@ pub(crate) enum SecretsCommand {
     /// Set the value of a secret.
     ///
     /// The value is read from the terminal without echo, or from standard input. It cannot be passed as
-    /// an argument.
+    /// an argument. In a new cluster, this command creates the secrets file.
     Set {
         /// The name of the secret; the inventory refers to `shop` as `secret://shop`.
         name: String,

@@ -56,10 +56,20 @@ fn recipients_hint() -> String {
 }
 
 /// Creates the secrets, unless a host has already been set up with other secrets. The first `plan` applies
-/// the same rule.
+/// the same rule. If too few hosts can be checked, the file is provisional.
 fn create_secrets(ui: &Ui, mut workspace: Workspace) -> Result<Exit, Failure> {
-    let observed = block_on(connect::observe_hosts(ui, &workspace, &needs(&workspace.resources)))??;
-    observed.check_ledger_formats()?;
-    workspace.init_secrets(&observed, ui)?;
+    let unchecked = match block_on(connect::observe_hosts(ui, &workspace, &needs(&workspace.resources)))? {
+        Ok(observed) => {
+            observed.check_ledger_formats()?;
+            let has_ledger = observed.facts.values().any(|facts| facts.ledger.is_some());
+            match workspace.check_hosts_are_new(&observed) {
+                Ok(()) => return workspace.init_secrets(&observed, ui).map(|()| Exit::Clean),
+                Err(failure) if has_ledger => return Err(failure),
+                Err(failure) => failure,
+            }
+        }
+        Err(failure) => failure,
+    };
+    workspace.init_provisional_secrets(unchecked, ui)?;
     Ok(Exit::Clean)
 }

@@ -1,8 +1,8 @@
 //! The `secrets` subcommands.
 //!
-//! `init` and `recover` create the secrets file and have to probe the hosts. The other subcommands
-//! work locally on `LoadedSecrets`: the inventory and the decrypted file. Those that make changes
-//! hold the store's lock from reading to writing.
+//! `init` and `recover` create the secrets file and probe the hosts. The other subcommands work
+//! locally on `LoadedSecrets`: the inventory and the decrypted file. Those that make changes hold the
+//! store's lock from reading to writing. `set` creates a provisional file if there is none.
 //!
 //! No subcommand changes a host; the next `apply` rolls out new values. Only `get` prints a value.
 
@@ -26,7 +26,7 @@ use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsStore};
 use crate::workspace::options::Globals;
 
-use crate::workspace::{external_secrets, secrets_access};
+use crate::workspace::{external_secrets, recovery_key, secrets_access};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Exit, Failure> {
     match command {
@@ -34,11 +34,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
         SecretsCommand::Recover { allow_missing } => return recover::run(ui, globals, *allow_missing),
         _ => {}
     }
-    let loaded = LoadedSecrets::open(
-        ui,
-        globals,
-        !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. }),
-    )?;
+    let loaded = LoadedSecrets::open(ui, globals, command)?;
     match command {
         SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => {
             list::run(ui, &loaded)?;
@@ -61,11 +57,18 @@ struct LoadedSecrets {
 }
 
 impl LoadedSecrets {
-    fn open(ui: &Ui, globals: &Globals, is_for_writing: bool) -> Result<Self, Failure> {
+    fn open(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Self, Failure> {
+        let is_for_writing = !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. });
         let inventory = crate::workspace::tolerant_load::inventory(ui, globals)?;
         let store = secrets_access::secrets_store(globals, &inventory);
         let guard = if is_for_writing { Some(store.lock()?) } else { None };
-        let Some(secrets) = store.load()? else {
+        let secrets = match (store.load()?, command) {
+            (None, SecretsCommand::Set { .. }) => {
+                secrets_access::provisional_secrets(&globals.file, &inventory.cluster.name)?
+            }
+            (stored, _) => stored,
+        };
+        let Some(secrets) = secrets else {
             let message = format!("the secrets file {} does not exist", store.path().display());
             return Err(Failure::new(Reason::Secrets, message)
                 .hint("copy the secrets file from the machine that set up this cluster; for a new cluster, `hacluster secrets init` or the first `plan` creates it")
@@ -80,7 +83,16 @@ impl LoadedSecrets {
 
     /// Writes the new secrets, and reports the changed `names` in the JSON output.
     fn save(&self, ui: &Ui, after: &Secrets, names: &[&str]) -> Result<(), Failure> {
+        let is_new = self.store.form()?.is_none();
         self.store.replace(after)?;
+        if is_new {
+            ui.note(&format!(
+                "Created {} with new secrets. {}",
+                self.display_path(),
+                secrets_access::PROVISIONAL_NOTE
+            ));
+            recovery_key::warn_if_single_recipient(ui, &self.inventory);
+        }
         ui.json(&json!({ "type": "secrets", "file": self.display_path(), "changed": names }))?;
         Ok(())
     }

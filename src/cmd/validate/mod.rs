@@ -31,7 +31,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     problems.extend(preview::template_problems(&workspace));
     problems.extend(outputs::output_problems(&workspace));
     problems.extend(overrides::missing_files(&workspace));
-    problems.extend(version_pins::lock_problems(&workspace));
+    problems.extend(version_pins::lock_problems(&workspace, true));
     problems.extend(crate::workspace::build::Build::problems(&workspace.builds));
     problems.extend(workspace.warnings());
     problems.retain(|problem| !workspace.inventory.acknowledges(problem));

@@ -103,12 +103,13 @@ pub(crate) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
         return Vec::new();
     }
     let tables = Tables(crate::inventory::template_variables(&inventory.context()));
+    let built_in = Tables(crate::inventory::namesake::built_in_view(&tables.0));
     let each = |(component, refusal): (&'static Declaration, &'static Validation)| {
         let own = component.tables(inventory.of(component)).into_iter();
         own.filter(|(_, table)| table["enabled"] == true)
             .filter_map(|(path, table)| {
                 let path = format!("{path}.{}", refusal.at);
-                match refusal.applies(&tables, table) {
+                match refusal.applies(if component.source.is_built_in { &built_in } else { &tables }, table) {
                     Ok(applies) => applies.then(|| violation(inventory, &path, refusal)),
                     Err(error) => Some(evaluation_error(component, refusal, error)),
                 }

@@ -1,18 +1,19 @@
-//! Detection of outdated copies of built-in playbooks and templates.
+//! Detection of copies of built-in playbooks and templates, and of those that are outdated.
 //!
 //! A file's fingerprint is a set of hashes: one per value of a playbook, or one per line of a
 //! template. Comments, layout and help texts are left out. A copy either names the digest of the
 //! built-in file that it follows (`based_on`), or is attributed to the version whose fingerprint is
-//! closest. `released.txt` holds the fingerprints of all releases and is generated from
-//! `tests/compat/*/overrides`.
+//! closest. `released.txt` holds the fingerprints of all releases, and `tests/compat/overrides.rs` generates
+//! it from the git history.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use sha2::{Digest, Sha256};
 use toml::Value;
 
+use crate::base::builtin;
 use crate::base::problem::Problem;
 use crate::base::span::{Source, line_indices};
 use crate::inventory::alias::{Aliases, Scope};
@@ -25,6 +26,8 @@ const MARKER: &str = "based_on";
 const IGNORED_KEYS: [&str; 8] = [MARKER, "title", "doc", "says", "help", "why", "cause", "by_hand"];
 /// The maximum number of changed steps or tables that the warning about an outdated copy names.
 const MAX_NAMED: usize = 4;
+/// The number of shared values below which a short playbook can resemble a built-in one by chance.
+const MIN_SHARED: usize = 10;
 
 type Fingerprint = BTreeSet<String>;
 
@@ -67,6 +70,37 @@ pub fn outdated_copy_warning(path: &str, copy: &Arc<Source>, built_in: &str) -> 
     Some(Problem::error(copy, "HAC-W151", span, message).warning().help(hint(path, &digest(&current))))
 }
 
+/// Returns whether the playbook `text` derives from the built-in playbook at `path`: it has the marker, resembles
+/// a version of that playbook, or uses one of its templates. `has_template` returns whether the user has a
+/// template of a name.
+pub(super) fn is_copy(path: &str, text: &str, has_template: &dyn Fn(&str) -> bool) -> bool {
+    let Some(built_in) = builtin::text(path) else { return false };
+    if find_marker(text).is_some() {
+        return true;
+    }
+    let own = fingerprint(&items(path, text));
+    let resembles = |version: Fingerprint| {
+        let shared = own.intersection(&version).count();
+        2 * shared > version.len() || (2 * shared > own.len() && shared >= MIN_SHARED)
+    };
+    // A template that is older than the playbook may have been used before the playbook existed.
+    let is_template_of_original = |name: &str| {
+        let template = format!("templates/{name}");
+        builtin::text(&template).is_some()
+            && built_in.contains(&format!("\"{name}\""))
+            && !has_template(name)
+            && releases_with(&template).all(|release| releases_with(path).any(|other| other == release))
+    };
+    releases(path).any(|(_, released)| resembles(released))
+        || resembles(fingerprint(&items(path, built_in)))
+        || text.split(['"', '\'']).any(is_template_of_original)
+}
+
+/// Returns the line that marks a playbook as a copy of the current built-in playbook at `path`.
+pub fn current_marker(path: &str) -> Option<String> {
+    Some(format!("{MARKER} = \"{}\"", digest(&fingerprint(&items(path, builtin::text(path)?)))))
+}
+
 fn hint(path: &str, digest: &str) -> String {
     if is_playbook(path) {
         format!(
@@ -97,12 +131,27 @@ fn find_marker(text: &str) -> Option<(&str, Range<usize>)> {
     })
 }
 
+/// Returns the releases that have the built-in file at `path`.
+pub(super) fn releases_with(path: &str) -> impl Iterator<Item = &'static str> {
+    released_hashes(path).map(|(release, _)| release)
+}
+
 fn releases(path: &str) -> impl Iterator<Item = (&'static str, Fingerprint)> {
-    RELEASED.lines().filter_map(move |line| {
-        let mut words = line.split(' ');
-        let release = words.next()?;
-        (current_path(words.next()?) == path).then(|| (release, words.map(str::to_owned).collect()))
-    })
+    released_hashes(path)
+        .map(|(release, hashes)| (release, hashes.split_whitespace().map(str::to_owned).collect()))
+}
+
+fn released_hashes(path: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
+    static BY_PATH: LazyLock<BTreeMap<String, Vec<(&str, &str)>>> = LazyLock::new(|| {
+        let mut by_path = BTreeMap::<_, Vec<_>>::new();
+        for line in RELEASED.lines() {
+            let mut words = line.splitn(3, ' ');
+            let [release, path, hashes] = [(); 3].map(|()| words.next().unwrap_or_default());
+            by_path.entry(current_path(path)).or_default().push((release, hashes));
+        }
+        by_path
+    });
+    BY_PATH.get(path).into_iter().flatten().copied()
 }
 
 /// Maps the former path of a renamed built-in playbook to its current path.

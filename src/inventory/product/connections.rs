@@ -21,7 +21,9 @@ fn from_role<'h>(hosts: &'h [Host], role: &str, client: &str, port: &'static str
 
 /// Returns the connections of the inventory. Those without a client or a server have no effect.
 pub(crate) fn all<'h>(tables: &'h Tables, hosts: &'h [Host]) -> Vec<Connection<'h>> {
-    let from = |role, client, port| from_role(hosts, role, client, port);
+    let from = |role, client, port| {
+        from_role(if tables.catalog.is_taken(role) { &[] } else { hosts }, role, client, port)
+    };
     let mut all = vec![
         from("haproxy", "HAProxy", "postgres").login(),
         from("haproxy", "HAProxy", "patroni"),

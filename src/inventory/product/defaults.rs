@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 
 use serde_json::Value as Json;
 
-use super::tables::{BuiltIn, distinctive_setting};
+use super::tables::BuiltIn;
 use crate::inventory::product::postgres::objects::default_password_name;
 use crate::inventory::reader::Spans;
 use crate::inventory::time_count::{Milliseconds, Seconds};
@@ -40,7 +40,6 @@ pub(crate) fn resolve(tables: &mut BuiltIn, spans: &Spans) {
 /// Returns the network of Docker's containers, if `[docker]` is enabled.
 pub(crate) fn container_network(declared: &BTreeMap<&str, Json>) -> Option<Cidr> {
     let docker = declared.get("docker").filter(|docker| docker["enabled"] == true)?;
-    docker.get(distinctive_setting("docker")?)?;
     let (address, prefix) = docker["subnet"].as_str()?.split_once('/')?;
     Some(Cidr::new(address.parse().ok()?, prefix.parse().ok()?))
 }

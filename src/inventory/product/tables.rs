@@ -118,25 +118,5 @@ pub(crate) const BUILT_IN_COMPONENTS: &[BuiltInComponent] = &[
     ("cloudflare", "cloudflare", |t| t.cloudflare.enabled.on()),
 ];
 
-/// Returns the setting that distinguishes the built-in component `name`, or a copy of it, from a user's
-/// unrelated playbook. Users may have chosen these names before the components existed.
-pub(crate) fn distinctive_setting(name: &str) -> Option<&'static str> {
-    match name {
-        "app" => Some("image"),
-        "compose" => Some("standby"),
-        "coolify" => Some("realtime_version"),
-        "consul" => Some("snapshot_schedule"),
-        "nomad" => Some("drain_deadline"),
-        "data_backup" => Some("exclude"),
-        "docker" => Some("registry_ca"),
-        "dr" => Some("regions"),
-        "edge" => Some("acme_server"),
-        "job" => Some("app"),
-        "kamal" => Some("authorized_keys"),
-        "proxmox" => Some("ostemplate"),
-        "route" => Some("upstreams"),
-        "tailscale" => Some("signing_fingerprint"),
-        "wireguard" => Some("key_seed"),
-        _ => None,
-    }
-}
+/// The playbooks of the first releases whose names are so general that only a copy replaces them.
+pub(crate) const GENERIC_NAMES: [&str; 1] = ["app"];

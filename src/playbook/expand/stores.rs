@@ -85,7 +85,7 @@ pub(super) fn collect(
     }
     check_names(&stores)?;
     assign_shared_paths(&mut stores);
-    let settings = &context[DATA_BACKUP];
+    let settings = crate::inventory::namesake::built_in_table(context, DATA_BACKUP);
     let is_enabled = settings["enabled"] == true;
     let excluded = settings["exclude"].as_array().filter(|_| is_enabled);
     let mut holders = BTreeMap::<String, Shared<Vec<String>>>::new();

@@ -31,6 +31,7 @@ use templates::Templates;
 use crate::base::problem::{Problem, Problems};
 use crate::base::registry::Registry;
 use crate::base::span::{Source, SourceLocation};
+use crate::inventory::namesake::built_in_view;
 use crate::inventory::value::parsers;
 use crate::secrets::{CA_SECRET_NAME, Secrets};
 
@@ -142,7 +143,9 @@ impl Renderer {
 
     /// Renders the template `name`.
     pub fn template(&self, name: &str, context: &Value) -> Result<String, RenderError> {
-        let rendered = self.env.get_template(name).and_then(|template| render(&template, context));
+        let context =
+            self.sources.get(name).map_or_else(|| context.clone(), |source| view_of(source, context));
+        let rendered = self.env.get_template(name).and_then(|template| render(&template, &context));
         rendered.map_err(|error| {
             if self.secrets_missing.swap(false, Ordering::Relaxed) {
                 return RenderError::NoSecrets;
@@ -178,13 +181,13 @@ impl Renderer {
         }
         let template = self.env.template_from_named_str(PLAYBOOK_STRING, text);
         template
-            .and_then(|template| render(&template, context))
+            .and_then(|template| render(&template, &view_of(&at.source, context)))
             .map_err(|error| playbook_problem(&error, at).into())
     }
 
     /// Evaluates an expression such as `postgres.enabled`.
     pub fn expression(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Value, Problems> {
-        let value = self.env.compile_expression(text).and_then(|e| e.eval(context.clone()));
+        let value = self.env.compile_expression(text).and_then(|e| e.eval(view_of(&at.source, context)));
         value.map_err(|error| playbook_problem(&error, at).into())
     }
 
@@ -195,6 +198,11 @@ impl Renderer {
         names.sort();
         names
     }
+}
+
+/// Returns the variables that the file `source` reads.
+fn view_of(source: &Source, context: &Value) -> Value {
+    if source.is_built_in { built_in_view(context) } else { context.clone() }
 }
 
 fn render(template: &Template<'_, '_>, context: &Value) -> Result<String, Error> {

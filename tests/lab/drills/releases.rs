@@ -32,9 +32,12 @@ const fn upgrade_drill(name: &'static str, run: fn(&mut Stage) -> Result<String>
     }
 }
 
+pub(super) const RELEASE_0_2_0: &str = "9009f3a2";
+
 pub const UPGRADES: &[Drill] = &[
     upgrade_drill("upgrade-from-d008000", |stage| upgrade(stage, RELEASES[0])),
     upgrade_drill("upgrade-from-112e3be", |stage| upgrade(stage, RELEASES[1])),
+    upgrade_drill("upgrade-from-9009f3a2", |stage| upgrade(stage, RELEASE_0_2_0)),
 ];
 
 pub const JSON: &[Drill] = &[Drill {
@@ -130,20 +133,31 @@ fn json_outputs(stage: &mut Stage) -> Result<Vec<(&'static str, String)>> {
     Ok(outputs)
 }
 
-fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
+/// Runs `work` with the program of an earlier release, which is built on first use.
+pub(super) fn with_release<T>(
+    stage: &mut Stage,
+    release: &str,
+    work: impl FnOnce(&mut Stage) -> Result<T>,
+) -> Result<T> {
     let script = repository_root().join("tests/compat/build-release");
     let built = TimedCommand::new(seconds(1800), [script.as_os_str(), release.as_ref()]).run()?.ok()?;
     let current = stage.workdir.use_program(built.stdout.trim().into());
-    let prepared = apply_earlier_release(stage, release);
+    let result = work(stage);
     stage.workdir.use_program(current);
-    let restore_target = prepared?;
+    result
+}
 
+fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
+    let restore_target = with_release(stage, release, |stage| apply_earlier_release(stage, release))?;
     stage.expect(0, &["history"]).and_then(|history| {
         ensure!(history.stdout.contains(" apply"), "the earlier runs are missing: {}", history.describe());
         Ok(())
     })?;
     let refusal = stage.expect(1, &["apply", "old.plan"])?;
-    ensure!(refusal.stderr.contains("0.1.0"), "the plan's release is not named: {}", refusal.describe());
+    // Until the version number changes, a plan of 0.2.0 is refused because the configuration differs.
+    let version = if release == RELEASE_0_2_0 { "0.2.0" } else { "0.1.0" };
+    let expected = if version == env!("CARGO_PKG_VERSION") { "changed" } else { version };
+    ensure!(refusal.stderr.contains(expected), "the refusal lacks {expected:?}: {}", refusal.describe());
     let (rows, gap) = upgrade_under_load(stage)?;
     stage.expect_converged()?;
     // The upgrade removes the Python hook and the hash cache that release 112e3be installed.

@@ -42,6 +42,9 @@ pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exi
     let (names, needs) = (snapshot::managed_host_names(&workspace), survey.needs(&workspace.hosts));
     let (_, observed) = block_on(connect::connect_and_observe(ui, &workspace, &names, &needs))??;
     observed.check_ledger_formats()?;
+    // The values of a provisional file that no host received must not pass for the lost ones.
+    let existing =
+        existing.filter(|file| !file.is_provisional() || observed.find_outdated_secrets(file).is_none());
     let recovery = recover(&workspace, &survey, &observed, existing.as_ref(), allow_missing)?;
     let is_changed = existing.as_ref() != Some(&recovery.secrets);
     let copy =

@@ -59,10 +59,11 @@ async fn check_first_apply(workspace: &Workspace) -> Result<(), Failure> {
     let workspaces = workspace.other_regions()?;
     let (own, others) = open_all(workspace, &workspaces, None).await?;
     let has_data = |other: &&Region<'_>| !other.state.members.is_empty();
-    if let Some(other) = others.iter().find(has_data).filter(|_| workspace.secrets.is_none()) {
+    let lacks_secrets = workspace.secrets.as_ref().is_none_or(|secrets| secrets.is_provisional());
+    if let Some(other) = others.iter().find(has_data).filter(|_| lacks_secrets) {
         let message = format!(
-            "{} is missing, but region {} is already set up",
-            workspace.secrets_path().display(),
+            "{}, but region {} is already set up",
+            workspace.describe_unconfirmed_secrets(),
             other.name()
         );
         return Err(Failure::new(Reason::Secrets, message).hint("list the existing region first in `dr.regions`, and put its secrets file next to the inventories"));

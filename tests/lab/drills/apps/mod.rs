@@ -2,7 +2,8 @@
 //!
 //! `site` adapts an example to the lab, `releases` checks good and bad releases under load, `faults` cuts the
 //! power of nodes, `edge` checks routes and certificates, `deploy_tools` checks Coolify and Kamal,
-//! `operations` covers backups and monitoring, and `kubernetes` has the drill of the example with K3s.
+//! `operations` covers backups and monitoring, `kubernetes` has the drill of the example with K3s, and
+//! `upgrade` that of a cluster from an earlier release.
 
 mod deploy_tools;
 mod edge;
@@ -11,6 +12,7 @@ mod kubernetes;
 mod operations;
 pub(super) mod releases;
 pub(super) mod site;
+mod upgrade;
 
 use self::site::{Site, apply};
 use crate::command::{Result, ensure};
@@ -48,6 +50,15 @@ pub const DRILLS: &[Drill] = &[
         modifies_hosts: true,
         expected: "three-nodes.toml serves HTTPS from pods: no failed request in a release or a failed migration, and a power cut needs no login",
         run: kubernetes::three_nodes,
+    },
+    Drill {
+        name: "apps-from-9009f3a2",
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
+        expected: "an upgrade from 0.2.0 fails no request, restarts neither the application nor PostgreSQL, and keeps the lock file, the monitoring and the backups",
+        run: upgrade::from_0_2_0,
     },
     Drill {
         name: "platform-overhead",
