@@ -5,7 +5,7 @@ HERE=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=tests/lab/drills/scenario_helpers.sh
 source "$HERE/../scenario_helpers.sh"
 export HACLUSTER_FILE=apps.toml DOCKER_HOST
-DOCKER_HOST=unix://$(lab root nas)/run/docker.sock
+DOCKER_HOST=unix://$(lab root nas)/docker.sock
 REGISTRY=192.168.15.50:5000
 
 on() { lab enter "$1" sh -ec "$2"; }
@@ -33,8 +33,12 @@ under_load() {
 }
 
 install() {
+    # This machine sees the host's disk, but not its /run.
+    on nas 'mkdir -p /etc/systemd/system/docker.socket.d
+        printf "[Socket]\nListenStream=/docker.sock\n" >/etc/systemd/system/docker.socket.d/lab.conf'
     on nas 'DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends docker.io docker-cli >/dev/null'
-    eventually docker import - lab/base:1 <"$SUPPLY/base.tar"
+    eventually docker version
+    docker import - lab/base:1 <"$SUPPLY/base.tar"
     cp -r "$HERE"/sources/* . && cp "$SUPPLY/gitea" git/
     { sed '/^address = "192.168.15.103"/q; /^hardened/d' cluster.toml && cat "$HERE/cluster.toml"; } >apps.toml
     hacluster secrets init
