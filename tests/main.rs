@@ -11,6 +11,7 @@ mod cli;
 mod cli_reference;
 mod compat;
 mod completions;
+mod compose;
 mod data_stores;
 mod environments;
 mod explain;

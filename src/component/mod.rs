@@ -11,6 +11,7 @@
 
 pub(crate) mod alertmanager;
 pub(crate) mod app;
+mod compose;
 pub(crate) mod consul;
 pub(crate) mod docker;
 pub(crate) mod dr;

@@ -291,7 +291,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W127", "The command line uses a deprecated flag, command or selector. The old name still works."),
     (
         "HAC-W128",
-        "A setting that an earlier release ignored has an error. Commands that operate the cluster skip it; `plan` and `apply` refuse it.",
+        "A file of a Compose project, or a setting that an earlier release ignored, has an error. Commands that operate the cluster skip it; `plan` and `apply` refuse it.",
     ),
     ("HAC-E080", "A template cannot be rendered, or its output is not valid JSON although JSON is required."),
     (
@@ -308,7 +308,7 @@ const CODES: &[(&str, &str)] = &[
     ),
     ("HAC-E087", "Two steps manage the same resource on the same node."),
     ("HAC-E088", "Steps have a dependency cycle, so none of them can start."),
-    ("HAC-E089", "A step refers to a template that does not exist."),
+    ("HAC-E089", "A step refers to a template, or a Compose project to a file, that does not exist."),
     ("HAC-E091", "A package list names an unknown operating system."),
     ("HAC-E095", "A rolling step has a limit. A rolling update already changes one group member at a time."),
     (
@@ -387,6 +387,17 @@ const CODES: &[(&str, &str)] = &[
         "HAC-W342",
         "A store has no backup. Add `[data_backup]`, or set `enabled = false` in that table to accept the risk.",
     ),
+    ("HAC-E440", "A Compose file or an environment file is invalid."),
+    ("HAC-W440", "Compose will probably refuse a Compose file."),
+    ("HAC-E441", "A file that a Compose project uses is missing, or cannot be sent to the nodes."),
+    ("HAC-W441", "The nodes do not receive a file that a Compose project uses."),
+    ("HAC-E442", "A Compose project publishes a port that is already used on its node."),
+    ("HAC-W442", "A port of a Compose project may conflict with another, on its node or its standby."),
+    ("HAC-W443", "No backup includes a writable mount of a Compose project."),
+    ("HAC-E444", "A Compose project has a writable mount inside the data of another service."),
+    ("HAC-W444", "A writable mount of a Compose project overlaps the data of another service."),
+    ("HAC-W445", "A Compose file uses a variable that has neither a value nor a default."),
+    ("HAC-W446", "A script of a Compose project was saved in a Windows format."),
     ("HAC-E168", "An output has an invalid name, or the same name as another output."),
 ];
 

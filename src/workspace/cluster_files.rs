@@ -29,6 +29,7 @@ pub(crate) fn attach_cluster_files(
     for copy in copies {
         copy.files =
             contents.get_or_insert_with(|| collect_files(file, inventory, playbooks, templates)).clone();
+        copy.local_files.clone_from(&templates.local.files);
     }
 }
 

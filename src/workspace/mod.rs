@@ -15,6 +15,7 @@ pub(crate) mod flatten;
 pub(crate) mod former_node;
 pub(crate) mod history_entry;
 pub(crate) mod limits;
+pub mod local_inputs;
 pub(crate) mod lock_file;
 pub(crate) mod missing_secrets;
 mod namesakes;
@@ -131,6 +132,7 @@ impl Workspace {
         let renderer = Renderer::new(templates.as_deref(), secrets.clone());
         problems.extend(renderer.read_errors.iter().cloned());
         let playbooks = playbooks.filter(|_| problems.is_empty()).unwrap_or_default();
+        let renderer = local_inputs::read(renderer, &globals.file, &inventory, &playbooks);
         let context = secrets_access::template_context(&inventory, secrets.as_deref());
         let mut resources =
             ok_or_record(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();
@@ -155,7 +157,7 @@ impl Workspace {
             templates,
             ..Self::without_resources(globals.file.clone(), inventory, renderer, store)?
         };
-        problems.extend(workspace.missing_templates());
+        problems.extend(local_inputs::errors(&workspace.renderer).chain(workspace.missing_templates()));
         Ok((workspace, problems))
     }
 

@@ -30,8 +30,13 @@ pub(crate) fn workspace_with(
     source_access: SourceAccess,
 ) -> Result<Workspace, Failure> {
     let loaded = load(ui, globals, |skipped| {
-        let (workspace, errors) =
+        let (workspace, mut errors) =
             Workspace::examine_skipping(globals, (secrets_access, source_access), skipped)?;
+        // A checkout may lack a local file, such as an environment file that is not in git.
+        for error in errors.extract_if(.., |error| workspace.renderer.local.problems.contains(error)) {
+            let (location, message) = (error.location(), error.message);
+            deprecations::print(ui, &format!("{location}: warning[{CODE}]: `plan` refuses this: {message}"));
+        }
         Ok((Some(workspace), errors))
     })?;
     loaded.map_or_else(|| Workspace::load(globals, secrets_access), Ok)

@@ -21,6 +21,7 @@ impl Workspace {
         let warnings = warnings.chain(overrides::outdated_copies(self)).chain(self.missing_backup_warning());
         let warnings = warnings.chain(self.unused_secret_warnings());
         let warnings = warnings.chain(namesakes::warnings(&self.inventory, &self.playbooks));
+        let warnings = warnings.chain(super::local_inputs::warnings(&self.renderer, &self.resources));
         warnings.filter(|warning| !self.inventory.acknowledges(warning)).collect()
     }
 

@@ -18,6 +18,7 @@ These files in the project's state directory record its history on this node:
 
 import contextlib
 import fcntl
+import hashlib
 import json
 import os
 import re
@@ -27,7 +28,7 @@ import sys
 import time
 from collections.abc import Iterable
 from pathlib import Path
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from hacluster_node import Failure, Json, execute, exit_on, file_lock, mutual_tls, read_object, write_durably
 
@@ -43,8 +44,8 @@ ARCHIVE_NAME = r"\d{8}T\d{6}Z_[a-z0-9-]+\.tar\.gz"
 SYSTEM_DIRECTORIES = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/log", "/var/run"]
 
 
-def run(*command: str | Path) -> str:
-    result = execute(*command)
+def run(*command: str | Path, **options: Any) -> str:
+    result = execute(*command, **options)
     if result.returncode:
         raise Failure("\n".join(result.stderr.splitlines()[-8:]) or f"{command[0]} exited with {result.returncode}")
     return result.stdout
@@ -78,6 +79,105 @@ def tls_context(*, is_server: bool) -> ssl.SSLContext:
     return context
 
 
+def file_hash(path: Path) -> str | None:
+    return hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else None
+
+
+class ShippedFiles:
+    """The files that `apply` has sent with the Compose file. A project whose file is a template has none.
+
+    A file for a writable mount is staged, and copied into the mount whenever the staged version changes. A record of
+    the copied versions, which the archives include, shows whether a container has changed a file since.
+    """
+
+    def __init__(self, directory: Path) -> None:
+        self.directory, self.record = directory, directory / ".hacluster/installed.json"
+        path = directory / ".hacluster/manifest.json"
+        self.manifest = read_object(path) if path.exists() else {}
+
+    def source(self, name: str) -> Path:
+        return self.directory / (".hacluster/staged" if self.manifest["is_staged"][name] else "") / name
+
+    def installed(self) -> Json:
+        return read_object(self.record) if self.record.exists() else {}
+
+    def would_lose_changes(self, name: str, new: Path, installed: Json) -> bool:
+        wanted, recorded = file_hash(new), installed.get(name)
+        return wanted != recorded and file_hash(self.directory / name) not in (None, recorded, wanted)
+
+    def install(self) -> None:
+        writable, installed = self.manifest.get("writable", []), self.installed()
+        missing = [mount for mount in writable if not (self.directory / mount).exists()]
+        for name in self.manifest.get("directories", []):
+            if not (self.directory / name).exists():
+                os.close(self.open_directory(Path(name)))
+        current = {}
+        for name in (name for name, is_staged in self.manifest.get("is_staged", {}).items() if is_staged):
+            source = self.source(name)
+            if not source.exists() or self.would_lose_changes(name, source, installed):
+                print(f"keeping the node's version of {self.directory / name}")
+                current[name] = installed.get(name)
+                continue
+            current[name], target = file_hash(source), self.directory / name
+            lacks_execute_bit = os.access(source, os.X_OK) and target.is_file() and not os.access(target, os.X_OK)
+            is_due = current[name] != installed.get(name) or is_below(name, missing)
+            if is_due or (lacks_execute_bit and file_hash(target) == current[name]):
+                self.copy(source, Path(name))
+        if current != installed:
+            write_durably(self.record, json.dumps(current))
+
+    def open_directory(self, name: Path) -> int:
+        """Creates and opens a directory. It follows no symlink that a container could have created."""
+        descriptor, parent = os.open(self.directory, os.O_RDONLY), Path()
+        for part in name.parts:
+            flags = os.O_DIRECTORY | (os.O_NOFOLLOW if is_below(str(parent), self.manifest["writable"]) else 0)
+            is_new = False
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(part, dir_fd=descriptor)
+                is_new = True
+            try:
+                child = os.open(part, flags, dir_fd=descriptor)
+            except OSError as error:
+                raise Failure(f"cannot write to {self.directory / parent / part}: {error.strerror}") from None
+            finally:
+                os.close(descriptor)
+            if is_new:
+                os.fchmod(child, 0o755)
+            descriptor, parent = child, parent / part
+        return descriptor
+
+    def copy(self, source: Path, name: Path) -> None:
+        parent, temporary = self.open_directory(name.parent), ".hacluster-partial"
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(temporary, dir_fd=parent)
+        with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, dir_fd=parent), "wb") as file:
+            file.write(source.read_bytes())
+            file.flush()
+            with contextlib.suppress(FileNotFoundError):
+                previous = os.lstat(name.name, dir_fd=parent)
+                os.fchown(file.fileno(), previous.st_uid, previous.st_gid)
+            os.fchmod(file.fileno(), source.stat().st_mode & 0o777)
+            os.fsync(file)
+        with contextlib.suppress(OSError):
+            os.rmdir(name.name, dir_fd=parent)  # Docker creates a directory in place of a missing file.
+        os.replace(temporary, name.name, src_dir_fd=parent, dst_dir_fd=parent)
+        os.fsync(parent)
+        os.close(parent)
+
+    def version(self, paths: list[str]) -> str:
+        """Returns a value that changes whenever `apply` replaces a file below `paths`, or "" if there is none."""
+        names = [name for name in self.manifest.get("is_staged", {}) if is_below(str(self.directory / name), paths)]
+        # A container keeps the inode of a mounted file, so even a file with its earlier content counts as new.
+        statuses = [(name, self.source(name).stat()) for name in sorted(names) if self.source(name).exists()]
+        text = json.dumps([(name, status.st_ino, status.st_mtime_ns) for name, status in statuses])
+        return hashlib.sha256(text.encode()).hexdigest() if names else ""
+
+    def mounted_version(self, config: Json, service: Json) -> str:
+        paths = [mount["source"] for mount in service.get("volumes", []) if mount["type"] == "bind"]
+        objects = [config[key][used["source"]] for key in ("configs", "secrets") for used in service.get(key, [])]
+        return self.version(paths + [one["file"] for one in objects if "file" in one])
+
+
 class Project:
     """One project on this node. Each name in COMMANDS is a method."""
 
@@ -91,10 +191,20 @@ class Project:
     def settings(self) -> Json:
         return read_object(self.directory / "project.json")
 
+    @property
+    def files(self) -> ShippedFiles:
+        return ShippedFiles(self.directory)
+
     def compose(self, *arguments: str, file: str | None = None) -> str:
         options = [f"--project-name={self.name}", f"--project-directory={self.directory}"]
-        files = [file] if file else [self.directory / "compose.yaml", *self.state.glob("volumes.json")]
-        return run("docker", "compose", *options, *(f"--file={name}" for name in files), *arguments)
+        manifest = self.files.manifest
+        files = [file or self.directory / "compose.yaml", *manifest.get("overrides", [])]
+        files += [] if file else self.state.glob("volumes.json")
+        options += [f"--file={name}" for name in files]
+        # Paths with ~ or $PWD must resolve as they do in the units, even if an operator runs the command.
+        environment = {name: value for name, value in os.environ.items() if name not in ("HOME", "PWD")}
+        environment |= {"PWD": str(self.directory)} if manifest else {}
+        return run("docker", "compose", *options, *arguments, env=environment, cwd=self.directory if manifest else "/")
 
     def lock(self) -> contextlib.AbstractContextManager[None]:
         return file_lock(self.state / "lock")
@@ -140,6 +250,7 @@ class Project:
         config = self.config()
         volumes = inspect("volume", *{*self.own_volumes(), *self.mounted_volumes(config)})
         paths = {volume["Mountpoint"] for volume in volumes if is_local(volume)} | set(self.directories(config))
+        paths |= {str(self.files.record)} if self.files.manifest else set()
         return sorted(path.strip("/") for path in paths if not is_below(path, paths - {path}))
 
     def omitted(self) -> None:
@@ -156,10 +267,39 @@ class Project:
             if not is_local(volume) and (volume["Options"] or {}).get("type") != "tmpfs":
                 print(f"volume {volume['Name']}")
 
-    def name_anonymous_volumes(self) -> None:
+    def write_override(self) -> None:
+        """Writes hacluster's additions to the Compose file. A changed label makes Compose recreate the container."""
+        config, files = self.config(), self.files
+        override = self.name_anonymous_volumes(config)
+        for name, service in config["services"].items():
+            if files.manifest and (version := files.mounted_version(config, service)):
+                override["services"].setdefault(name, {})["labels"] = {"hacluster.files": version}
+        if override["services"]:
+            write_durably(self.state / "volumes.json", json.dumps(override))
+        else:
+            (self.state / "volumes.json").unlink(missing_ok=True)
+
+    def install_files(self) -> None:
+        """Copies the staged files into their mounts, and builds the images whose sources have changed."""
+        files, stamp = self.files, self.state / "built"
+        files.install()
+        services = self.config()["services"] if files.manifest.get("built") else {}
+        builds = {name: one for name, one in services.items() if name in files.manifest["built"] and "build" in one}
+        if not builds:
+            return
+        sources = [(one["build"]["context"], one["build"].get("dockerfile", "")) for one in builds.values()]
+        paths = [os.path.normpath(os.path.join(context, name)) for context, file in sources for name in ("", file)]
+        inputs = [files.version(paths), {name: [one["build"], one.get("image")] for name, one in builds.items()}]
+        version = hashlib.sha256(json.dumps(inputs).encode()).hexdigest()
+        if not stamp.exists() or stamp.read_text() != version:
+            stamp.unlink(missing_ok=True)
+            self.compose("build", *builds, file=str(self.directory / "compose.yaml"))
+            write_durably(stamp, version)
+
+    def name_anonymous_volumes(self, config: Json) -> Json:
         """Replaces each anonymous volume with a named one, because `down` would abandon the anonymous volume."""
         override: Json = {"services": {}, "volumes": {}}
-        for name, service in self.config()["services"].items():
+        for name, service in config["services"].items():
             if service.get("volumes_from") or service.get("deploy", {}).get("replicas", service.get("scale", 1)) > 1:
                 continue
             images = inspect("image", service.get("image", f"{self.name}-{name}"))
@@ -174,10 +314,7 @@ class Project:
                 mount = {"type": "volume", "source": key, "target": target.replace("$", "$$")}
                 override["services"].setdefault(name, {"volumes": []})["volumes"].append(mount)
                 self.move_anonymous_data(name, target, key)
-        if override["volumes"]:
-            write_durably(self.state / "volumes.json", json.dumps(override))
-        else:
-            (self.state / "volumes.json").unlink(missing_ok=True)
+        return override
 
     def move_anonymous_data(self, service: str, target: str, key: str) -> None:
         """Moves the data of an existing container's anonymous volume to the named volume."""
@@ -195,7 +332,7 @@ class Project:
                     Path(mount["Source"]).mkdir()
 
     def remove_containers(self) -> None:
-        self.name_anonymous_volumes()
+        self.write_override()
         self.compose("down", "--remove-orphans")
 
     def is_superseded(self) -> bool:
@@ -364,7 +501,8 @@ class Project:
         for volume in self.config().get("volumes", {}).values():
             if volume.get("external") and any(name.endswith(f"/volumes/{volume['name']}/_data") for name in members):
                 run("docker", "volume", "create", volume["name"])
-        self.name_anonymous_volumes()
+        self.install_files()
+        self.write_override()
         self.compose("create", "--no-recreate")
         # An earlier archive may have only a part of a directory, such as an earlier entry of `directories`.
         tops = [name for name in sorted(members) if os.path.dirname(name) not in members]
@@ -383,6 +521,7 @@ class Project:
             run("sync", self.state / "partial")
             (self.state / "partial").replace(previous)
         write_durably(self.state / "restoring", json.dumps([str(archive), time_label]))
+        self.files.record.unlink(missing_ok=True)
         for path in paths:
             if Path("/", path).is_dir():
                 run("find", Path("/", path), "-xdev", "-mindepth", "1", "-delete")
@@ -408,6 +547,15 @@ class Project:
         self.compose("config", "--quiet", file=file)
         self.compose("pull", "--quiet", "--policy=missing", file=file)
 
+    def check_file(self, name: str, new: str) -> None:
+        """Fails if a new version of a file in a writable mount would replace a container's changes."""
+        is_current = self.settings["is_active"] and not self.is_superseded()
+        if is_current and self.files.would_lose_changes(name, Path(new), self.files.installed()):
+            raise Failure(
+                f"{self.directory / name} was changed on this node, and differs from your file. To keep the node's "
+                "version, delete your file or copy that version over it. To replace it, delete it on the node"
+            )
+
     def up(self) -> None:
         is_taking_over = self.is_superseded() or not self.has_run_here()
         peer = self.wait_for_handover(is_taking_over)
@@ -416,7 +564,8 @@ class Project:
                 self.fetch_newest(peer)
             self.restore_if_due()
             self.refuse_lost_data()
-            self.name_anonymous_volumes()
+            self.install_files()
+            self.write_override()
             self.mark_active()
             self.compose("up", "--detach", "--remove-orphans", "--wait", f"--wait-timeout={HEALTH_SECONDS}")
             self.record_start()
@@ -488,7 +637,7 @@ class Project:
             self.refuse_lost_data()
             try:
                 self.compose("stop")
-                self.name_anonymous_volumes()
+                self.write_override()
                 self.pack(self.state / "partial")
             finally:
                 self.compose("up", "--detach")
@@ -545,7 +694,7 @@ def serve() -> None:
 
 
 COMMANDS = ["pull", "up", "down", "mark-standby", "is-healthy", "back-up", "restore", "accept"]
-COMMANDS += ["can-hand-over", "has-copy", "omitted", "dump", "load"]
+COMMANDS += ["can-hand-over", "has-copy", "omitted", "dump", "load", "check-file"]
 
 if __name__ == "__main__":
     os.umask(0o077)

@@ -118,7 +118,7 @@ fn plan_inputs<'a>(workspace: &'a Workspace, parts: &'a ConfigParts) -> Result<P
 }
 
 /// Returns the inputs of a plan other than secrets and facts: inventory values, playbooks,
-/// templates and the lock file.
+/// templates, other local files and the lock file.
 fn config_parts(workspace: &Workspace) -> ConfigParts {
     let playbooks =
         workspace.playbooks.iter().map(|p| (format!("playbook {}", p.name), p.source.text.clone()));
@@ -131,6 +131,14 @@ fn config_parts(workspace: &Workspace) -> ConfigParts {
         .chain(playbooks)
         .chain(LockFile::text(&workspace.file).map(|text| (LOCK_FILE.to_owned(), text)))
         .chain(workspace.renderer.names().map(template))
+        .chain(
+            workspace
+                .renderer
+                .local
+                .files
+                .iter()
+                .map(|(name, file)| (format!("file {name}"), file.fingerprint())),
+        )
         .collect()
 }
 

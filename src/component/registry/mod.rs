@@ -7,14 +7,15 @@ mod kinds;
 mod linters;
 pub(crate) mod sections;
 
-use super::node_loss_impact;
 use super::patroni::restarts::PostgresRestarts;
+use super::{compose, node_loss_impact};
 use crate::inventory::check::RULES;
 use crate::plan::RESTART_PREDICTOR;
 use crate::playbook::group::BUILT_IN_GROUPS;
 use crate::playbook::lint::LINTERS;
 use crate::playbook::render::COMPONENT_FUNCTIONS;
 use crate::playbook::resource::COMPONENT_KINDS;
+use crate::workspace::local_inputs::LOCAL_READER;
 use crate::workspace::secrets_access::COMPONENT_VARIABLES;
 
 /// Passes the components to the engine.
@@ -24,6 +25,7 @@ pub fn register() {
     LINTERS.register(linters::ALL);
     COMPONENT_FUNCTIONS.register(&functions::register);
     COMPONENT_VARIABLES.register(&node_loss_impact::add_variables);
+    LOCAL_READER.register(&compose::read_projects);
     BUILT_IN_GROUPS.register(groups::GROUPS);
     RESTART_PREDICTOR.register(&PostgresRestarts);
 }

@@ -49,12 +49,14 @@ pub(super) struct StepInstance<'a> {
     /// `host` as a one-element list, shared by the node's resources.
     hosts: &'a Shared<Vec<String>>,
     item: Option<&'a Value>,
+    /// The playbook's item and its variables, if `item` comes from a list inside that item.
+    outer: Option<&'a (Shared<Value>, Value)>,
     pub(super) context: Shared<Value>,
 }
 
 impl<'a> Expansion<'a> {
     pub(super) fn new(context: &Json, renderer: &'a Renderer) -> Self {
-        let context = template_variables(context);
+        let context = template_variables(&renderer.local.extend_context(context));
         let hosts = context.get_attr("hosts").and_then(|hosts| hosts.try_iter()).into_iter().flatten();
         Self {
             hosts: hosts.map(|host| (host.get_attr("name").unwrap_or_default().to_string(), host)).collect(),
@@ -86,8 +88,23 @@ impl<'a> Expansion<'a> {
         let all = with_contexts(self.each_items(playbook.each.as_ref(), &playbook.source, &context)?);
         let hosts = &Shared::from(vec![name.to_owned()]);
         for step in playbook.steps() {
-            let instance = |item, context| StepInstance { playbook, step, host: name, hosts, item, context };
-            if step.uses_item {
+            let instance = |item, context| StepInstance {
+                playbook,
+                step,
+                host: name,
+                hosts,
+                item,
+                outer: None,
+                context,
+            };
+            if has_inner_list(playbook, step) {
+                for outer in &all {
+                    self.expand_inner_list(&StepInstance {
+                        outer: Some(outer),
+                        ..instance(None, outer.0.clone())
+                    })?;
+                }
+            } else if step.uses_item {
                 let own = step
                     .each
                     .as_ref()
@@ -98,6 +115,17 @@ impl<'a> Expansion<'a> {
             } else {
                 self.expand_step(&instance(None, context.clone()))?;
             }
+        }
+        Ok(())
+    }
+
+    /// Expands a step for each item of a list that is inside the playbook's current item.
+    fn expand_inner_list(&mut self, instance: &StepInstance<'_>) -> Result<(), Problems> {
+        let StepInstance { step, context, .. } = instance;
+        let outer = context.get_attr("it").unwrap_or_default();
+        for item in self.each_items(step.each.as_ref(), &step.location.source, context)? {
+            let context = context! { outer => outer.clone(), ..with_item(&item, context) }.into();
+            self.expand_step(&StepInstance { item: Some(&item), context, ..*instance })?;
         }
         Ok(())
     }
@@ -182,9 +210,9 @@ impl<'a> Expansion<'a> {
     ) -> Result<(), Problems> {
         let once = instance.step.once;
         // Record the item only if it comes from the playbook's `each` list. A step's own `each` list is
-        // unrelated to that list.
+        // unrelated to that list, unless it is inside an item.
         let item = instance.item.filter(|_| instance.step.each.is_none());
-        let item = item.map(item_name);
+        let item = item.or(instance.outer.map(|(_, outer)| outer)).map(item_name);
         let owner = if once.is_some() { "cluster" } else { instance.host };
         let suffix = item.as_ref().filter(|i| !kind.label().contains(*i)).map(|i| format!("@{i}"));
         let id = ArcStr::from(format!("{owner}/{}{}", kind.label(), suffix.unwrap_or_default()));
@@ -270,7 +298,7 @@ impl<'a> Expansion<'a> {
                 let items = self.each_items(playbook.each.as_ref(), &playbook.source, &instance.context)?;
                 items.iter().map(|item| with_item(item, &instance.context)).collect()
             } else {
-                vec![Value::clone(&instance.context)]
+                vec![Value::clone(instance.outer.map_or(&instance.context, |(context, _)| context))]
             };
             for context in contexts {
                 // Skip a unit whose `when` condition excludes this node or item.
@@ -281,6 +309,11 @@ impl<'a> Expansion<'a> {
         }
         Ok(found)
     }
+}
+
+/// Returns whether the step's `each` list is inside the items of the playbook's list.
+fn has_inner_list(playbook: &Playbook, step: &Step) -> bool {
+    playbook.each.is_some() && step.each.as_ref().is_some_and(|each| each.get_ref().starts_with("it."))
 }
 
 /// Returns whether `first` and `kind` are the same directory in two playbooks of which one runs after the other.

@@ -237,7 +237,7 @@ fn check_names(stores: &[Store]) -> Result<(), Problem> {
 }
 
 /// Leaves each shared path to the store that owns it, or else to the first store that mounts it. That store's guard
-/// and restore then cover the units of both.
+/// and restore then cover the units of both. A store that only mounts a path and never copies it cannot own it.
 fn assign_shared_paths(stores: &mut Vec<Store>) {
     for index in 0..stores.len() {
         if !stores[index].declared.shared {
@@ -248,6 +248,7 @@ fn assign_shared_paths(stores: &mut Vec<Store>) {
                 *at != index
                     && other.node == stores[index].node
                     && other.contains(&path)
+                    && !(other.declared.shared && other.declared.copy == "none")
                     && (*at < index || !other.declared.shared || !other.paths.contains(&path))
             };
             let Some((owner, _)) = stores.iter().enumerate().find(is_owner) else { continue };

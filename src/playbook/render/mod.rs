@@ -5,11 +5,13 @@
 //! that point at the source line.
 //!
 //! `templates` loads the built-in and user templates, `filters` registers the filters, `output` enforces
-//! the size limit, and `former_defaults` keeps older user templates working.
+//! the size limit, `former_defaults` keeps older user templates working, and `foreign_syntax` protects the
+//! braces of shell scripts and Go templates.
 //!
 //! Only template files can call `secret()`, because playbook strings appear in plans.
 
 mod filters;
+mod foreign_syntax;
 mod output;
 mod former_defaults;
 mod templates;
@@ -33,6 +35,7 @@ use crate::base::registry::Registry;
 use crate::base::span::{Source, SourceLocation};
 use crate::inventory::namesake::built_in_view;
 use crate::inventory::value::parsers;
+use crate::playbook::local_inputs::LocalInputs;
 use crate::secrets::{CA_SECRET_NAME, Secrets};
 
 /// Adds the template functions and filters of the components.
@@ -58,13 +61,15 @@ pub enum RenderError {
 }
 
 /// The built-in and user templates, and the environment that renders them.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Renderer {
     env: Environment<'static>,
     sources: BTreeMap<String, Arc<Source>>,
     secrets_missing: Arc<AtomicBool>,
     /// One problem for each file in the template directory that could not be read.
     pub read_errors: Vec<Problem>,
+    /// The other local files that the inventory names. Expansion adds their variables to the context.
+    pub local: Arc<LocalInputs>,
 }
 
 impl Renderer {
@@ -86,8 +91,8 @@ impl Renderer {
         let flag = Arc::clone(&secrets_missing);
         env.add_function("authority", move || ca_bundle(secrets.as_deref(), &flag));
         let by_name = sources.clone();
-        env.set_loader(move |name| Ok(by_name.get(name).map(|source| source.text.clone())));
-        Self { env, sources, secrets_missing, read_errors }
+        env.set_loader(move |name| Ok(by_name.get(name).map(|source| template_text(source))));
+        Self { env, sources, secrets_missing, read_errors, local: Arc::default() }
     }
 
     /// Makes `secret(name)` and `authority()` return the result of `lookup` instead of real secrets.
@@ -205,6 +210,10 @@ fn view_of(source: &Source, context: &Value) -> Value {
     if source.is_built_in { built_in_view(context) } else { context.clone() }
 }
 
+fn template_text(source: &Source) -> String {
+    if source.is_built_in { source.text.clone() } else { foreign_syntax::escape(&source.text) }
+}
+
 fn render(template: &Template<'_, '_>, context: &Value) -> Result<String, Error> {
     with_former_defaults(context, |context| output::render(template, &context))
 }
@@ -279,13 +288,16 @@ fn error_message(error: &Error) -> String {
 fn template_problem(error: &Error, source: &Arc<Source>, offset: usize) -> Problem {
     let line_start =
         |line: usize| source.text.match_indices('\n').nth(line.saturating_sub(2)).map_or(0, |m| m.0 + 1);
-    let span = error.range().unwrap_or_else(|| {
+    // Escaping shifts the offsets, but not the lines.
+    let range = error.range().filter(|_| template_text(source).len() == source.text.len());
+    let span = range.unwrap_or_else(|| {
         let start = error.line().filter(|l| *l > 1).map_or(0, line_start);
         start..start
     });
     let span = span.start + offset..span.end + offset;
     Problem::error(source, "HAC-E080", span, error_message(error))
-        .help("check the syntax and variable names; test a single template with `hacluster render`")
+        .help("check the syntax and variable names, and put text that is not Jinja between {% raw %} and {% endraw %}; \
+               test a single template with `hacluster render`")
 }
 
 fn playbook_problem(error: &Error, at: &SourceLocation) -> Problem {

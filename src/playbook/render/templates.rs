@@ -12,6 +12,7 @@ use crate::base::builtin;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::problem::Problem;
 use crate::base::span::Source;
+use crate::inventory::decode;
 
 /// Limits on the number of entries in the user's directory and on their total size.
 const MAX_ENTRIES: usize = 1000;
@@ -70,7 +71,7 @@ impl Templates {
                     }
                     // Skip hidden files, which editors use as lock and swap files.
                     Err(_) if is_hidden(&path) => {}
-                    Err(error) => self.read_errors.push(Problem::unread(shown, &error)),
+                    Err(error) => self.read_errors.push(read_error(&path, &error)),
                 }
                 if bytes > MAX_BYTES {
                     return Err(too_large(format!("has more than {} MiB", MAX_BYTES >> 20)));
@@ -78,6 +79,17 @@ impl Templates {
             }
         }
         Ok(())
+    }
+}
+
+/// Returns the problem of a template that cannot be read, with the line and the conversion if it is not UTF-8.
+fn read_error(path: &Path, error: &Error) -> Problem {
+    let problem = Problem::unread(path.display().to_string(), error);
+    let bytes =
+        (error.kind() == ErrorKind::InvalidData).then(|| plain_file::read_limited(path, MAX_FILE_BYTES));
+    match bytes.and_then(Result::ok).and_then(|bytes| decode(&problem.source.name, &bytes).err()) {
+        Some(encoding) => Problem { code: problem.code, message: problem.message, ..encoding },
+        None => problem,
     }
 }
 

@@ -9,6 +9,7 @@ use super::change::{self, ActualState, Change, Fields};
 use super::{File, Prerequisite, Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::base::shell::quote;
 use crate::facts::{Facts, Needs, View};
+use crate::playbook::local_inputs::LocalFile;
 use crate::secrets::Secrets;
 use crate::secrets::scram::hmac_hex;
 use crate::secrets::secret::Secret;
@@ -27,6 +28,9 @@ pub struct ClusterFiles {
     /// The content of each file, keyed by its path relative to the inventory's directory.
     #[serde(skip)]
     pub files: BTreeMap<String, String>,
+    /// The further files that the inventory names, which keep their modes and need not be text.
+    #[serde(skip)]
+    pub local_files: BTreeMap<String, LocalFile>,
     /// The base64-encoded tar archive of the files and secrets.
     #[serde(skip)]
     packed: Option<Secret>,
@@ -45,13 +49,21 @@ impl ClusterFiles {
     /// Builds the base64-encoded tar archive. Its files get the Unix time `now` as their mtime.
     fn build_archive(&self, secrets: &Secret, now: u64) -> std::io::Result<Secret> {
         let mut archive = tar::Builder::new(Vec::new());
-        let files = self.files.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-        for (name, text) in files.chain([(SECRETS_FILE, secrets.expose())]) {
+        let texts = self.files.iter().map(|(name, text)| (name.as_str(), text.as_str()));
+        let texts = texts
+            .chain([(SECRETS_FILE, secrets.expose())])
+            .map(|(name, text)| (name, text.as_bytes(), 0o600));
+        // An archive cannot have a path outside its directory.
+        let is_inside = |name: &str| !name.starts_with('/') && name.split('/').all(|part| part != "..");
+        let local = self.local_files.iter().filter(|(name, _)| is_inside(name));
+        for (name, bytes, mode) in
+            texts.chain(local.map(|(name, file)| (name.as_str(), &*file.bytes, file.mode)))
+        {
             let mut header = tar::Header::new_gnu();
-            header.set_size(text.len() as u64);
-            header.set_mode(0o600);
+            header.set_size(bytes.len() as u64);
+            header.set_mode(mode);
             header.set_mtime(now);
-            archive.append_data(&mut header, name, text.as_bytes())?;
+            archive.append_data(&mut header, name, bytes)?;
         }
         Ok(Secret::new(data_encoding::BASE64.encode(&archive.into_inner()?)))
     }
@@ -62,6 +74,8 @@ impl ClusterFiles {
         let settled = secrets.after_rollout();
         let text = settled.as_ref().unwrap_or(secrets).to_file_text()?;
         let files = self.files.iter().map(|(name, text)| format!("{name}\n{text}\n"));
+        let files = files
+            .chain(self.local_files.iter().map(|(name, file)| format!("{name}\n{}\n", file.fingerprint())));
         let all = files.chain([text.expose().to_owned(), self.recipients.clone()]).collect::<String>();
         Ok(Secret::new(format!("{}\n", hmac_hex(&secrets.authority.key_pem, &all))))
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use data_encoding::{BASE64, HEXLOWER};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -56,6 +57,9 @@ pub struct File {
     /// afterwards, so only the owner and mode are compared.
     #[serde(default)]
     pub create_only: bool,
+    /// Whether the content is Base64, which the node decodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub base64: bool,
     #[serde(skip)]
     pub text: Option<Secret>,
     /// Whether the planned change affects only comments, so that no unit is notified.
@@ -87,13 +91,23 @@ impl File {
             absent: false,
             overwrite: false,
             create_only: false,
+            base64: false,
             text: None,
             changes_only_comments: false,
         }
     }
 
     pub fn can_have_comments(&self) -> bool {
-        self.template.is_some() && !self.create_only && has_line_comments(&self.path)
+        self.template.is_some() && !self.create_only && !self.base64 && has_line_comments(&self.path)
+    }
+
+    /// Returns the SHA-256 of the file that the node writes for `text`.
+    fn content_hash(&self, text: &str) -> String {
+        if !self.base64 {
+            return sha256(text);
+        }
+        // `resolve` has checked the encoding.
+        HEXLOWER.encode(&Sha256::digest(BASE64.decode(text.as_bytes()).unwrap_or_default()))
     }
 
     /// Sets `changes_only_comments`. `template` is the source of the file's template, and `is_literal` returns
@@ -125,7 +139,7 @@ pub(super) fn normalize_mode(mode: &str) -> String {
 
 /// Returns the SHA-256 of `text` in lower-case hex.
 pub(crate) fn sha256(text: &str) -> String {
-    data_encoding::HEXLOWER.encode(&Sha256::digest(text.as_bytes()))
+    HEXLOWER.encode(&Sha256::digest(text.as_bytes()))
 }
 
 /// Returns the actual state of `path`, with the fields of a file.
@@ -178,7 +192,7 @@ impl ResourceKind for File {
         if self.create_only {
             return Some(want);
         }
-        want.extend(self.text.as_ref().map(|text| ("content".to_owned(), sha256(text.expose()))));
+        want.extend(self.text.as_ref().map(|text| ("content".to_owned(), self.content_hash(text.expose()))));
         Some(want)
     }
 
@@ -206,15 +220,22 @@ impl ResourceKind for File {
         let arguments = words([&*self.path, &self.mode, &self.owner, &self.group]);
         let validate = self.validate.as_deref().map(quote).unwrap_or_default();
         let put = if self.changes_only_comments { "hac_put_comments" } else { "hac_put" };
-        Script::new(format!("printf %s {} | {put} {arguments} {validate}", quote(text)))
+        let decode = if self.base64 { "base64 -d | " } else { "" };
+        Script::new(format!("printf %s {} | {decode}{put} {arguments} {validate}", quote(text)))
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
-        let text = match (&self.template, &self.content) {
+        let mut text = match (&self.template, &self.content) {
             (Some(name), _) => resolver.template(name)?,
             (None, Some(content)) => content.clone(),
             (None, None) => String::new(),
         };
+        if self.base64 {
+            text.retain(|c| !c.is_ascii_whitespace());
+            let invalid =
+                |error| std::io::Error::other(format!("the content of {} is not Base64: {error}", self.path));
+            BASE64.decode(text.as_bytes()).map_err(invalid)?;
+        }
         self.text = (!self.absent).then(|| Secret::new(text));
         Ok(())
     }

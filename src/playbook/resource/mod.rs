@@ -233,10 +233,10 @@ impl Kind {
         format!("{}:{}", self.word(), self.manage().name())
     }
 
-    /// Returns the path and the resolved content of a `file` or `block` resource.
+    /// Returns the path and the resolved content of a `block` resource or a text file.
     pub(crate) fn path_and_content(&self) -> Option<(&str, &Secret)> {
         match self {
-            Self::File(file) => Some((&file.path, file.text.as_ref()?)),
+            Self::File(file) if !file.base64 => Some((&file.path, file.text.as_ref()?)),
             Self::Block(block) => Some((&block.path, block.text.as_ref()?)),
             _ => None,
         }

@@ -3,10 +3,11 @@
 # shellcheck source=tests/lab/drills/data_stores/common.sh
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-MOUNTS='/data /pages /shared /uploads /files'
+MOUNTS='/data /pages /shared /uploads /notes /files'
 in_wiki() { on "$1" "docker exec wiki-wiki-1 sh -ec '$2'"; }
 write_wiki() { in_wiki "$1" "for mount in $MOUNTS; do echo $2 >\$mount/marker; done"; }
-has_wiki() { [[ $(in_wiki "$1" "for mount in $MOUNTS; do cat \$mount/marker; done" | xargs) == "$2 $2 $2 $2 $2" ]]; }
+has_wiki() { [[ $(in_wiki "$1" "for mount in $MOUNTS; do cat \$mount/marker; done" | xargs) == "$2 $2 $2 $2 $2 $2" ]]; }
+has_files() { [[ $(in_wiki "$1" '/greet; cat /notes/welcome' | xargs) == "$2" ]]; }
 in_app() { hacluster exec --app shop -- sh -ec "$1"; }
 has_app() { prints 0 "$1" in_app 'cat /data/marker'; }
 place() { sed -i "s/^host = .*/host = \"$1\"/; s/^standby = .*/standby = \"$2\"/" data.toml; }
@@ -23,14 +24,14 @@ prepare_nodes() {
 wipe() { lab reset "$@" && prepare_nodes "$@"; }
 
 install() {
-    mkdir -p templates && cp "$HERE/wiki.yaml" templates/
+    cp -r "$HERE/wiki" .
     write_inventory 2 <<END
 [docker]
 [firewall]
 $(bucket_table)
 [[compose]]
 name = "wiki"
-file = "wiki.yaml"
+file = "wiki/compose.yaml"
 host = "node1"
 standby = "node2"
 directories = ["/srv/wiki"]
@@ -48,6 +49,24 @@ END
     apply
     is_converged
     prints 0 '/srv/media of compose-wiki' hacluster status
+    has_files node1 'hello wiki welcome'
+}
+
+# A changed file reaches the container, unless it would replace the container's own changes.
+files_changed() {
+    sed -i s/hello/hi/ wiki/greet.sh
+    echo TITLE=handbook >wiki/wiki.env
+    echo revised >wiki/notes/welcome
+    apply
+    has_files node1 'hi handbook revised'
+    in_wiki node1 'echo edited >/notes/welcome'
+    is_converged
+    echo again >wiki/notes/welcome
+    prints 1 'was changed on this node' hacluster apply --auto-approve --on node1
+    echo revised >wiki/notes/welcome
+    apply
+    has_files node1 'hi handbook edited'
+    is_converged
 }
 
 volume_is_mapped() {
@@ -78,6 +97,7 @@ planned_move() {
     place node2 node1
     apply
     has_wiki node2 second
+    has_files node2 'hi handbook edited'
     write_wiki node2 third
     place node1 node2
     apply
@@ -138,6 +158,7 @@ both_nodes_wiped() {
     follow 'data restore compose-wiki' apply
     follow 'data restore app-shop' apply
     apply
+    has_files node2 'hi handbook edited'
     has_wiki node2 fourth
     eventually has_app kept
     is_converged
@@ -157,7 +178,7 @@ move_with_backups() {
     eventually hacluster status
 }
 
-(($#)) || set -- install volume_is_mapped anonymous_volume planned_move host_wiped volume_lost interrupted_restore host_lost \
-    both_nodes_wiped move_with_backups
+(($#)) || set -- install files_changed volume_is_mapped anonymous_volume planned_move host_wiped volume_lost \
+    interrupted_restore host_lost both_nodes_wiped move_with_backups
 run_phases "$@"
 echo "passed: ${HACLUSTER_LAB_PHASES:-$*}"
