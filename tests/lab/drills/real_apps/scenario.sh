@@ -8,7 +8,7 @@ export HACLUSTER_FILE=apps.toml DOCKER_HOST
 DOCKER_HOST=unix://$(lab root nas)/docker.sock
 REGISTRY=192.168.15.50:5000
 
-on() { lab enter "$1" sh -ec "$2"; }
+on() { env -u DOCKER_HOST lab enter "$1" sh -ec "$2"; }
 edit() { grep -qF -e "$2" "$1" && sed -i "s|$2|$3|" "$1"; }
 get() { curl -qfsS -m 30 --cacert ca.crt --connect-to ::192.168.15.100: "https://$1.example.org$2" "${@:3}"; }
 serves() { [[ $(get "$1" "$2") == "$3" ]] || { echo "$1$2 does not return $3" >&2 && return 1; }; }
@@ -26,13 +26,15 @@ under_load() {
     "${@:2}"
     sleep 2
     touch stop-load && wait "$load"
-    echo "$2: $(grep -cv ' ok$' requests.log) of $(wc -l <requests.log) requests failed" | tee -a results.log >&2
+    echo "$2: $(sed '/ ok$/d' requests.log | wc -l) of $(wc -l <requests.log) requests failed" | tee -a results.log >&2
     for name in git shop chat; do grep -q " $name ok" requests.log; done
     grep -v ' ok$' requests.log | grep -Ev "$1" >&2 || status=$?
     ((status == 1))
 }
 
-install() {
+prepare() {
+    # A host's disk, with its images, can count as its memory.
+    lab memory 4096
     # This machine sees the host's disk, but not its /run.
     on nas 'mkdir -p /etc/systemd/system/docker.socket.d
         printf "[Socket]\nListenStream=/docker.sock\n" >/etc/systemd/system/docker.socket.d/lab.conf'
@@ -45,6 +47,9 @@ install() {
     printf 'a key of the site' | hacluster secrets set django
     prints 0 'load localhost/hacluster/shop:' hacluster plan --no-diff --verbose
     [[ -z $(docker image ls --quiet 'localhost/hacluster/*') ]]
+}
+
+install() {
     apply
     on node1 'cat /etc/hacluster/pki/ca.crt' >ca.crt
     eventually serves shop / one
@@ -221,7 +226,7 @@ failover_under_load() { under_load ' (git|shop) ' failover; }
 # The restore stops the only container of Gitea.
 volume_restore_under_load() { under_load ' git ' volume_restore; }
 
-(($#)) || set -- install containers {release,bad_releases,rollback,rotation,reboot,failover,volume_restore}_under_load \
+(($#)) || set -- prepare install containers {release,bad_releases,rollback,rotation,reboot,failover,volume_restore}_under_load \
     hang new_node moved_tag converged
 run_phases "$@"
 paste -sd ';' results.log
