@@ -8,12 +8,17 @@
 #![expect(clippy::unwrap_used, reason = "unreadable test data should fail the test")]
 
 mod combinations;
+mod consumers;
 mod damage;
 mod fix;
 mod floods;
 mod hints;
 mod layout;
+mod one_key;
+mod proposals;
+mod saved_files;
 mod score;
+mod values;
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

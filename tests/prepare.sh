@@ -91,6 +91,24 @@ unpack_promtool() {
     PATH=$root/usr/bin:$PATH
 }
 
+# Puts amtool, haproxy and docker into PATH. The packages are only unpacked, because they would start servers.
+unpack_consumers() {
+    local root=${HACLUSTER_TOOLS:-$HOME/.cache/hacluster-tools}/consumers packages
+    if [[ ! -x $root/usr/sbin/haproxy ]]; then
+        mkdir -p "$root"
+        apt-get -qq -o DPkg::Lock::Timeout=300 update </dev/null
+        mapfile -t packages < <(apt-cache depends haproxy | awk '/Depends: lib(lua|opentracing|jemalloc)/ { print $2 }')
+        (
+            cd "$root" || exit
+            apt-get -qq download docker-cli 2>/dev/null || apt-get -qq download docker.io
+            apt-get -qq download prometheus-alertmanager haproxy libopentracing1 "${packages[@]}"
+            for package in ./*.deb; do dpkg-deb -x "$package" . && rm "$package"; done
+        )
+    fi
+    PATH=$PATH:$root/usr/bin:$root/usr/sbin
+    export LD_LIBRARY_PATH=$root/usr/lib/$HOSTTYPE-linux-gnu
+}
+
 # Puts ruff and mypy into PATH, from a virtual environment that is kept between runs.
 python_tools() {
     local wanted=(ruff==0.17.8 mypy==2.5.0 types-PyYAML==6.0.12.20261223 types-psycopg2==2.9.21.20261206)

@@ -12,5 +12,6 @@ pub mod duration;
 pub mod quorum;
 pub mod span;
 pub mod builtin;
+pub mod fix;
 pub mod problem;
 pub(crate) mod registry;

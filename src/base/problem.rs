@@ -6,6 +6,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::base::fix::Fix;
 use crate::base::span::{Source, SourceLocation};
 
 /// The maximum number of problems reported in one run. Further problems are not counted.
@@ -36,6 +37,8 @@ pub struct Problem {
     pub message: String,
     /// The suggested fix, such as a value to write or a command to run.
     pub help: Option<String>,
+    /// The edit that `help` proposes, if the hint spells one out.
+    pub fix: Option<Box<Fix>>,
     pub labels: Vec<(Range<usize>, String)>,
     pub source: Arc<Source>,
 }
@@ -52,6 +55,7 @@ impl Problem {
             severity: Severity::Error,
             message: truncate_message(message.into()),
             help: None,
+            fix: None,
             labels: vec![(span, String::new())],
             source: Arc::clone(source),
         }
@@ -86,9 +90,18 @@ impl Problem {
         self
     }
 
+    /// Sets the hint, and discards the fix of the previous hint.
     #[must_use]
     pub fn help(mut self, text: impl Into<String>) -> Self {
         self.help = Some(truncate_message(text.into()));
+        self.fix = None;
+        self
+    }
+
+    /// Sets the edit that the hint proposes. Call it after [`Problem::help`].
+    #[must_use]
+    pub fn fix(mut self, fix: impl Into<Option<Fix>>) -> Self {
+        self.fix = fix.into().map(Box::new);
         self
     }
 
@@ -109,7 +122,12 @@ impl Problem {
                 problem.message.push_str(&format!(" ({location}: {text})"));
             }
         }
-        problem
+        let fix = self.fix.as_deref().and_then(|fix| {
+            let location =
+                SourceLocation { source: Arc::clone(&self.source), span: fix.span.clone() }.resolved();
+            Arc::ptr_eq(&location.source, &problem.source).then(|| Fix { span: location.span, ..fix.clone() })
+        });
+        problem.fix(fix)
     }
 
     pub fn location(&self) -> SourceLocation {

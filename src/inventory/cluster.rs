@@ -9,9 +9,10 @@ use super::time_count::Days;
 use super::value::Switch;
 use super::value::address::{AddressRange, Cidr};
 use super::value::choice::{Period, Scalar, choice};
+use super::value::command::Command;
 use super::value::text::{
     DnsName, HostOrAddress, HostPath, Interface, LocalPath, Name, PackageVersion, Proxy, Recipient,
-    RoleChange, Text, TimeZone, User, Word,
+    RoleChange, TimeZone, User, Variable, Word,
 };
 
 choice! {
@@ -126,9 +127,9 @@ table! {
         /// name of the secret, as in `secret://NAME`
         name: Word;
         /// environment variable that holds the value
-        env: Option<Word>;
+        env: Option<Variable>;
         /// program that prints the value, and its arguments; runs in the inventory's directory, without a shell
-        command: Vec<Text>;
+        command: Command;
         /// API path of a secret in Vault or OpenBao, such as "secret/data/shop"
         vault: Option<Word>;
         /// field of the secret in `vault` that holds the value

@@ -398,6 +398,10 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W444", "A writable mount of a Compose project overlaps the data of another service."),
     ("HAC-W445", "A Compose file uses a variable that has neither a value nor a default."),
     ("HAC-W446", "A script of a Compose project was saved in a Windows format."),
+    (
+        "HAC-E400",
+        "An amount of memory, CPU or disk space is implausible, usually because its unit is missing.",
+    ),
     ("HAC-E168", "An output has an invalid name, or the same name as another output."),
 ];
 

@@ -23,7 +23,7 @@ use super::legacy::Legacy;
 use super::reader::Reader;
 use super::syntax::{encoding, line_end};
 use super::tables::Tables;
-use super::{base_file, literal_secrets, syntax};
+use super::{base_file, follow_on, literal_secrets, rule_fix, syntax};
 
 const INVENTORY: encoding::ExpectedFile = encoding::ExpectedFile {
     what: "an inventory",
@@ -44,6 +44,8 @@ enum Purpose {
     Own,
     /// The inventory of another region, of which only the values are needed.
     OtherRegion,
+    /// The inventory of the command with its proposed fixes applied, to find the problems that remain.
+    Repaired,
 }
 
 /// Returns the inventory and all problems found. The inventory is `None` if the file cannot be parsed at all.
@@ -238,7 +240,7 @@ fn model(
 ) -> (Option<Inventory>, Vec<Problem>) {
     let mut reader = Reader::new(source, catalog.schema());
     let mut tables = Tables::read(document, catalog, &mut reader);
-    if purpose == Purpose::Own {
+    if purpose != Purpose::OtherRegion {
         tables.other_regions = read_other_regions(&source.name, &tables);
     }
     let read = Inventory {
@@ -272,10 +274,29 @@ fn model(
                 .iter()
                 .any(|(span, _)| invalid_spans.contains(span) || syntax.hides(span.start))
     });
-    let found = typed.chain(checked).filter(|problem| !read.legacy.suppresses(problem));
-    problems.extend(found.map(|problem| suggest_host_name(problem, &read)));
-    problems.extend(syntax.problems);
+    let checked = checked.filter(|problem| !read.legacy.suppresses(problem)).collect();
+    problems.extend(typed.filter(|p| !read.legacy.suppresses(p)).map(|p| suggest_host_name(p, &read)));
+    problems.extend(syntax.problems.into_iter().filter(|p| !secrets.contains(&line(source, start(p)))));
+    problems.extend(rule_problems(purpose, checked, &problems, &read));
     (Some(read), problems)
+}
+
+/// Returns the problems in `found` that do not follow from the `earlier` ones, each with its fix.
+fn rule_problems(
+    purpose: Purpose,
+    found: Vec<Problem>,
+    earlier: &[Problem],
+    read: &Inventory,
+) -> Vec<Problem> {
+    if purpose != Purpose::Own {
+        return found;
+    }
+    let check =
+        |text: &str| read_for(Purpose::Repaired, &read.source.name, text.as_bytes(), read.catalog, &[]).1;
+    follow_on::independent(found, earlier, read, check)
+        .into_iter()
+        .map(|p| rule_fix::with_fix(p, read))
+        .collect()
 }
 
 fn literal_secret_lines(source: &Source, problems: &[Problem]) -> Vec<usize> {

@@ -1,11 +1,39 @@
 //! Example values for keys, used in hints about missing or invalid values.
 
+use toml::de::DeValue;
+
 use super::key::Key;
 use super::schema::Schema;
 
 /// Returns the first quoted value in a type description, such as `"10s"`.
 pub(super) fn first_quoted_value(expects: &str) -> Option<String> {
     expects.split('"').nth(1).map(|text| format!("\"{text}\""))
+}
+
+/// Returns the TOML value with which a sentence starts.
+pub(super) fn leading_value(text: &str) -> Option<&str> {
+    let ends = text.match_indices([' ', ',', ';', ':', '?']).map(|(at, _)| at).chain([text.len()]);
+    ends.map(|end| &text[..end]).find(|value| DeValue::parse(value).is_ok())
+}
+
+/// Returns the example in the description of `key`, which follows the words "such as".
+fn documented(key: &Key) -> Option<&'static str> {
+    leading_value(key.doc.split_once("such as ")?.1.trim_start_matches('`').split('`').next()?)
+}
+
+/// Returns the example in the description of `key`, or else its default, in TOML syntax.
+fn of_key(schema: &Schema, table: &str, key: &Key) -> Option<String> {
+    let default = schema.default_of(&format!("{table}.{}", key.name)).filter(|_| !key.required);
+    documented(key).map(str::to_owned).into_iter().chain(default).find(|value| (key.accepts)(value))
+}
+
+/// Returns an example that suits the key or list item at `path` better than any value of its type.
+pub(super) fn at_path(schema: &Schema, path: &str) -> Option<String> {
+    let (table, key) = schema.key_at(path)?;
+    if path.ends_with(']') {
+        return documented(key).filter(|item| (key.accepts)(&format!("[{item}]"))).map(str::to_owned);
+    }
+    of_key(schema, table, key)
 }
 
 /// Returns a valid value for `key` in TOML syntax.
@@ -29,22 +57,17 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         _ if table == "node" => "\"node1\"",
         _ => "\"home\"",
     };
-    // No short certificate is valid, so this example only shows the form.
+    // No short certificate or key is valid, so these examples only show the form.
+    if key.name == "public_key" {
+        return Some("\"ssh-ed25519 ...\"".to_owned());
+    }
     if ["ca_certificate", "acme_ca"].contains(&key.name) {
         return Some(r#""""-----BEGIN CERTIFICATE----- ...""""#.to_owned());
     }
     let is_accepted = |value: &String| (key.accepts)(value);
-    let known = first_quoted_value(key.expects)
-        .filter(is_accepted)
-        .or_else(|| schema.default_of(&format!("{table}.{}", key.name)));
-    known
-        .filter(is_accepted)
+    of_key(schema, table, key)
+        .or_else(|| first_quoted_value(key.expects).filter(is_accepted))
         .or_else(|| [typical, "true", "10"].map(str::to_owned).into_iter().find(is_accepted))
-}
-
-/// Returns an example line that sets `key`.
-pub(super) fn line(schema: &Schema, table: &str, key: &Key) -> String {
-    format!("{} = {}", key.name, value(schema, table, key).unwrap_or_else(|| "...".to_owned()))
 }
 
 /// Looks up key `name` in the table whose header precedes byte offset `line`. Works on files that do not

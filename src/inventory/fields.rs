@@ -5,10 +5,11 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::key::{Key, join_path};
+use super::key::{Key, join_path, without_indices};
 use super::reader::{Node, Reader};
 use super::value::Value;
 use super::{example, suggest};
+use crate::base::fix::Fix;
 use crate::base::problem::Problem;
 
 /// The keys of one table that is being read.
@@ -58,10 +59,16 @@ impl<'a, 't> Fields<'a, 't> {
                 .help(format!("add {example}"))
         } else {
             let message = format!("{table} is missing `{key}`: {doc}");
-            Problem::error(&self.reader.source, "HAC-E014", self.header.clone(), message).help(format!(
-                "add a line {}",
-                example::line(self.reader.schema, table_of(&self.path), known)
-            ))
+            let problem = Problem::error(&self.reader.source, "HAC-E014", self.header.clone(), message);
+            match example::value(self.reader.schema, &without_indices(&self.path), known) {
+                Some(value) => {
+                    let line = format!("{key} = {value}");
+                    let fix = Fix::add_line(&self.reader.source.text, &self.header, &line);
+                    let fix = fix.filter(|_| (known.accepts)(&value));
+                    problem.help(format!("add a line {line}")).fix(fix)
+                }
+                None => problem.help(format!("add `{key}` with {}", known.expects)),
+            }
         };
         self.reader.problems.push(problem);
     }
@@ -103,7 +110,7 @@ impl<'a, 't> Fields<'a, 't> {
 
     /// Returns the hint for an unknown key.
     fn hint(&self, word: &str, value: &Spanned<DeValue<'_>>) -> String {
-        let (schema, table) = (self.reader.schema, table_of(&self.path));
+        let (schema, table) = (self.reader.schema, &*without_indices(&self.path));
         let raw = self.reader.source.text.get(value.span()).unwrap_or_default();
         let near = suggest::intended_key(word, self.keys);
         let has_header = raw.starts_with('[') && !is_list_literal(value, raw);
@@ -127,6 +134,20 @@ impl<'a, 't> Fields<'a, 't> {
         suggest::unknown(schema, table, word, self.keys, fits) + &note
     }
 
+    /// Returns the edit that the hint for the unknown key at `span` proposes.
+    fn fix(&self, word: &str, span: Range<usize>, value: &Spanned<DeValue<'_>>) -> Option<Fix> {
+        let raw = self.reader.raw(value);
+        let near = suggest::intended_key(word, self.keys)
+            .filter(|_| !suggest::is_removed(&without_indices(&self.path), word))?;
+        let is_table = value.get_ref().is_table() || (raw.starts_with('[') && !is_list_literal(value, raw));
+        if self.table.contains_key(near) && !raw.starts_with("[[") {
+            return Fix::remove_line(&self.reader.source.text, &value.span());
+        }
+        let key = self.keys.iter().find(|key| key.name == near)?;
+        let is_exact = suggest::is_misspelling(word, near);
+        (is_table || (key.accepts)(raw)).then(|| Fix { span, text: near.to_owned(), is_exact })
+    }
+
     fn report_unknown(&mut self) {
         for (key, value) in self.table {
             if self.reader.is_full() {
@@ -148,6 +169,7 @@ impl<'a, 't> Fields<'a, 't> {
                 (false, _) => format!("unknown key `{word}` in {}", bracketed(&self.path)),
             };
             let problem = Problem::error(&self.reader.source, "HAC-E010", key.span(), message).help(hint);
+            let problem = problem.fix(self.fix(key.get_ref(), key.span(), value));
             self.reader.problems.push(problem);
         }
     }
@@ -158,15 +180,8 @@ fn is_list_literal(value: &Spanned<DeValue<'_>>, raw: &str) -> bool {
     value.get_ref().is_array() && DeValue::parse(raw).is_ok()
 }
 
-/// Returns the table name of a path: `node` for `node[2]`.
-fn table_of(path: &str) -> &str {
-    path.split('[').next().unwrap_or_default()
-}
-
 /// Formats a path as a table header: `[[node]]` for `node[2]`, `[vip]` for `vip`.
 fn bracketed(path: &str) -> String {
-    match path.split_once('[') {
-        Some((table, _)) => format!("[[{table}]]"),
-        None => format!("[{path}]"),
-    }
+    let table = without_indices(path);
+    if path.ends_with(']') { format!("[[{table}]]") } else { format!("[{table}]") }
 }

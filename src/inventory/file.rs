@@ -139,6 +139,14 @@ impl Inventory {
         Some(SourceLocation { source: Arc::clone(&self.source), span })
     }
 
+    /// Returns the location of a value that is the string `text`.
+    pub(crate) fn location_of_string(&self, text: &str) -> Option<SourceLocation> {
+        let is_match = |raw: &str| raw.len() > text.len() && raw.trim_matches(['"', '\'']) == text;
+        let span =
+            self.spans.values().find(|span| self.source.text.get((*span).clone()).is_some_and(is_match))?;
+        Some(SourceLocation { source: Arc::clone(&self.source), span: span.clone() })
+    }
+
     fn find(&self, path: &str) -> Option<Range<usize>> {
         if let Some(span) = self.spans.get(path) {
             return Some(span.clone());

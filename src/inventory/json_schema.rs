@@ -1,11 +1,12 @@
 //! Generates the JSON Schema of an inventory, which editors use for completion and validation.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value, json};
 
 use super::example;
 use super::key::{Key, join_path};
 use super::schema::Schema;
-use super::time_count::OR_A_DURATION;
 
 impl Schema {
     /// Returns the schema in the format of <https://json-schema.org/draft-07/schema>.
@@ -31,7 +32,7 @@ impl Schema {
             // A list of tables with one entry may be written as `[name]` instead of `[[name]]`.
             (Some(inner), "a list") => json!({ "anyOf": [inner, { "type": "array", "items": inner }] }),
             (Some(inner), _) => inner,
-            (None, expects) => value_schema(expects, example::value(self, table, key)),
+            (None, _) => value_schema(key, example::value(self, table, key).as_deref()),
         };
         property["description"] = format!("{}; expects {}", key.doc, key.expects).into();
         if let Some(default) = self.default_of(&path).and_then(|text| serde_json::from_str(&text).ok()) {
@@ -41,28 +42,37 @@ impl Schema {
     }
 }
 
-/// Returns an `enum` if `expects` lists all allowed values, and otherwise the type of the example value.
-fn value_schema(expects: &str, value: Option<String>) -> Value {
+/// Returns an `enum` if the key's type lists all allowed values, and otherwise the types that the key accepts.
+fn value_schema(key: &Key, example: Option<&str>) -> Value {
+    let expects = key.expects;
     let parts: Vec<&str> = expects.split('"').collect();
     let is_separator = |text: &&str| matches!(text.trim(), "" | "," | "or" | ", or");
     if parts.len() > 3 && parts.iter().step_by(2).all(is_separator) {
         return json!({ "enum": parts.iter().skip(1).step_by(2).collect::<Vec<_>>() });
     }
-    let kind = match expects {
-        "a list" => return json!({ "type": "array" }),
-        "a table" => return json!({ "type": "object" }),
-        _ if expects.contains(OR_A_DURATION) => return json!({ "type": ["integer", "string"] }),
-        _ => value,
+    let samples =
+        ["1", "0.5", "true"].map(str::to_owned).into_iter().chain(example::first_quoted_value(expects));
+    let accepted: Vec<String> = samples.filter(|sample| (key.accepts)(sample)).collect();
+    let kinds: BTreeSet<&str> = match expects {
+        "a list" => ["array"].into(),
+        "a table" => ["object"].into(),
+        _ => accepted.iter().map(String::as_str).chain(example).map(json_type).collect(),
     };
-    let kind = match kind.as_deref().and_then(|value| value.chars().next()) {
+    match kinds.len() {
+        0 => json!({}),
+        1 => json!({ "type": kinds.first() }),
+        _ => json!({ "type": kinds }),
+    }
+}
+
+/// Returns the JSON type of a single value in TOML syntax.
+fn json_type(value: &str) -> &'static str {
+    match value.chars().next() {
         Some('"') => "string",
-        Some('[') => "array",
-        Some('{') => "object",
         Some('t' | 'f') => "boolean",
-        Some('0'..='9' | '-') => "integer",
-        _ => return json!({}),
-    };
-    json!({ "type": kind })
+        _ if value.contains('.') => "number",
+        _ => "integer",
+    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use super::reader::{Node, Reader};
 use super::value::characters::{check_characters, quoted};
 use super::value::dns_name::host_or_address;
-use super::value::invalid::InvalidValue;
+use super::value::invalid::{Confidence, InvalidValue};
 use super::value::system_names::user;
 use super::value::{Value, read_text};
 
@@ -28,14 +28,7 @@ impl JumpHost {
         check_characters(text)?;
         if let Some((_, rest)) = text.split_once("://") {
             let message = format!("is {}, a URL, not a jump host", quoted(text));
-            let help = format!("write \"{}\"", rest.trim_end_matches('/'));
-            return Err(InvalidValue::new("HAC-E030", message).help(help));
-        }
-        if text.contains(',') {
-            let items: Vec<String> = text.split(',').map(|item| format!("{:?}", item.trim())).collect();
-            let message = format!("is {}, which lists several jump hosts", quoted(text));
-            let help = format!("write each as a separate list item: {}", items.join(", "));
-            return Err(InvalidValue::new("HAC-E030", message).help(help));
+            return Err(InvalidValue::new("HAC-E030", message).correct(rest.trim_end_matches('/')));
         }
         let (account, host_port) = match text.split_once('@') {
             Some((account, host_port)) => (Some(account), host_port),
@@ -43,8 +36,12 @@ impl JumpHost {
         };
         if account == Some("") {
             let message = format!("is {}: no user precedes the @", quoted(text));
-            let help = format!("write \"ops{text}\", or \"{host_port}\" to use `ssh.user`");
-            return Err(InvalidValue::new("HAC-E030", message).help(help));
+            let wording = "write VALUE to use `ssh.user`, or add a user";
+            return Err(InvalidValue::new("HAC-E030", message).propose(
+                Confidence::Guess,
+                host_port,
+                wording,
+            ));
         }
         let within = |what: &str, invalid: InvalidValue| match account {
             Some(_) => InvalidValue {
@@ -54,12 +51,14 @@ impl JumpHost {
             None => invalid,
         };
         account.map_or(Ok(()), user).map_err(|invalid| within("user", invalid))?;
-        let (host, port) = parse_host_port(host_port).map_err(|invalid| within("host", invalid))?;
+        let (host, port) =
+            parse_host_port(host_port).map_err(|invalid| within("host", invalid.inside(text, host_port)))?;
         let port = match port {
             None => 22,
             Some(port) => port.parse().ok().filter(|port| *port > 0).ok_or_else(|| {
                 let message = format!("is {}: {port:?} is not a port from 1 to 65535", quoted(text));
-                InvalidValue::new("HAC-E012", message).help(format!("write for example \"{host}:22\""))
+                InvalidValue::new("HAC-E012", message)
+                    .guess(&format!("{}22", &text[..text.len() - port.len()]))
             })?,
         };
         Ok(Self { user: account.map(str::to_owned), host: host.to_owned(), port, text: text.to_owned() })
@@ -69,7 +68,7 @@ impl JumpHost {
 /// Splits `host[:port]` and validates the host.
 fn parse_host_port(host_port: &str) -> Result<(&str, Option<&str>), InvalidValue> {
     let (host, port) = split_host_port(host_port)?;
-    host_or_address(host)?;
+    host_or_address(host).map_err(|invalid| invalid.inside(host_port, host))?;
     Ok((host, port))
 }
 

@@ -16,3 +16,8 @@ pub struct Key {
 pub(super) fn join_path(table: &str, key: &str) -> String {
     if table.is_empty() { key.to_owned() } else { format!("{table}.{key}") }
 }
+
+/// Removes the list indices from a path: `app.env` for `app[0].env`.
+pub(super) fn without_indices(path: &str) -> String {
+    path.split('[').map(|part| part.split_once(']').map_or(part, |(_, rest)| rest)).collect()
+}

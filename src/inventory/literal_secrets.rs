@@ -36,7 +36,22 @@ pub fn redacted(text: &str) -> String {
 
 /// Returns the redacted text and the secrets that were found.
 pub(super) fn redact(text: &str) -> (String, Vec<LiteralSecret>) {
-    redact_toml(text, is_built_in_key)
+    let (mut redacted, mut found) = redact_toml(text, is_built_in_key);
+    for switch in found.extract_if(.., |secret| is_misspelled_switch(secret, text)) {
+        redacted.replace_range(switch.span.clone(), &text[switch.span]);
+    }
+    (redacted, found)
+}
+
+/// Returns true for a line such as `set_password = "no"`, whose key only resembles that of a secret.
+fn is_misspelled_switch(secret: &LiteralSecret, text: &str) -> bool {
+    let word = text.get(secret.span.clone()).unwrap_or_default().trim_matches(['"', '\'']).to_lowercase();
+    ["yes", "no", "on", "off", "0", "1", "true", "false"].contains(&word.as_str())
+        && Catalog::built_in()
+            .schema()
+            .keys(&secret.table)
+            .iter()
+            .any(|key| key.name == secret.key && (key.accepts)("true"))
 }
 
 fn is_built_in_key(table: &str, key: &str) -> bool {

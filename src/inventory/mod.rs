@@ -35,6 +35,7 @@ mod failure_domain;
 pub(crate) mod fields;
 mod file;
 pub(crate) mod firewall;
+mod follow_on;
 mod former;
 pub(crate) mod host;
 mod host_hint;
@@ -54,6 +55,7 @@ pub(crate) mod reader;
 mod secret_reference;
 pub(crate) mod role;
 mod roles;
+mod rule_fix;
 pub(crate) mod s3;
 mod schema;
 mod draft;
@@ -104,11 +106,15 @@ pub use time_count::{Days, Milliseconds, Seconds};
 pub use value::Switch;
 pub use value::address::{AddressRange, Cidr};
 pub use value::choice::{Period, Scalar};
+pub use value::command::{Argument, Command};
+pub use value::counts::{Bytes, ConnectionLimit};
 pub use value::date::Date;
 pub use value::major::Major;
 pub use value::text::{
-    Bucket, Calendar, Cron, DnsName, Email, Endpoint, HostOrTag, HostPath, Image, Interface, K3sRelease,
-    LocalPath, Name, PostgresName, Quantity, Recipient, Region, Release, RoleChange, SecretName, SiteName,
-    Size, Text, TimeZone, Url, User, Word,
+    AgeRecipient, Bucket, Calendar, Capacity, Cron, DnsName, Email, Endpoint, FilePath, Fingerprint,
+    HostOrTag, HostPath, HttpUrl, Image, Interface, IpNetwork, K3sRelease, LocalPath, MailServer, Mailbox,
+    Memory, Name, PostgresName, ProbePath, Quantity, Recipient, RecordName, Region, Release, ReleaseWithV,
+    ReleaseWithoutV, RoleChange, SecretName, SiteName, Size, SshPublicKey, Text, TimeZone, Url, UrlPath,
+    User, Variable, WebOrigin, Word,
 };
 pub use virtual_router::VirtualRouter;

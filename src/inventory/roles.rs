@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn a_component_follows_a_role_that_sorts_after_it() {
-        let hosts = read("dumps = { hosts = [\"@redis\"], recipients = [\"age1x\"] }").hosts();
+        let hosts = read("dumps = { hosts = [\"@redis\"], recipients = [\"age1cy0su9fwf3gf9mw868g5yut09p6nytfmmnktexz2ya5uqg9vl9sss4euqm\"] }").hosts();
         assert_eq!(hosts.iter().map(|host| host.has("dumps")).collect::<Vec<_>>(), [true, true, false]);
     }
 

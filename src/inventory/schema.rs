@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::key::Key;
+use super::key::{Key, without_indices};
 
 /// All tables with their keys and default values.
 #[derive(Debug)]
@@ -25,6 +25,14 @@ impl Schema {
     /// Returns the keys of `table`. The top level has the empty name.
     pub fn keys(&self, table: &str) -> &'static [Key] {
         self.tables().find(|(name, _)| *name == table).map_or(&[], |(_, keys)| keys)
+    }
+
+    /// Returns the table and the key of the value at `path`. An item of a list has the key of its list.
+    pub(super) fn key_at(&self, path: &str) -> Option<(&'static str, &'static Key)> {
+        let path = without_indices(path);
+        let (table, name) = path.rsplit_once('.').unwrap_or(("", &path));
+        let (table, keys) = self.tables().find(|(known, _)| *known == table)?;
+        Some((table, keys.iter().find(|key| key.name == name)?))
     }
 
     pub(super) fn is_table(&self, name: &str) -> bool {

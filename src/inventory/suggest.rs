@@ -29,6 +29,28 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("ntp", "ntp_servers"),
     ("strict", "synchronous_mode_strict"),
     ("priority", "failover_priority"),
+    ("environment", "env"),
+    ("cmd", "command"),
+    ("args", "command"),
+    ("cpus", "cpu_limit"),
+    ("mem_limit", "memory"),
+    ("memory_limit", "memory"),
+    ("memory", "maxmemory"),
+    ("healthcheck", "health"),
+    ("health_check", "health"),
+    ("container_port", "port"),
+    ("cron", "schedule"),
+    ("domain", "names"),
+    ("domains", "names"),
+    ("hostname", "names"),
+    ("hostnames", "names"),
+    ("domains", "hostnames"),
+    ("nodes", "hosts"),
+    ("node", "host"),
+    ("username", "user"),
+    ("user", "username"),
+    ("tz", "timezone"),
+    ("smarthost", "smtp"),
 ];
 
 /// The keys and tables that hacluster no longer accepts. Each entry is the parent table, the key and advice
@@ -67,13 +89,29 @@ pub fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&
         .map(|(_, candidate)| candidate)
 }
 
-/// Returns the key among `keys` for which `word` is a misspelling or a synonym.
+/// Returns true if `word` is a misspelling of `key`.
+pub(super) fn is_misspelling(word: &str, key: &str) -> bool {
+    nearest(word, [key].into_iter()).is_some()
+}
+
+/// Returns true if an earlier release had the key `word` in `table`.
+pub(super) fn is_removed(table: &str, word: &str) -> bool {
+    REMOVED_KEYS.iter().any(|(of, key, _)| (*of, *key) == (table, word))
+}
+
+/// Returns the key among `keys` for which `word` is a misspelling, a synonym, or the name without its unit.
 pub(super) fn intended_key<'k>(word: &str, keys: &'k [Key]) -> Option<&'k str> {
     let own = || keys.iter().map(|key| key.name);
-    nearest(word, own()).or_else(|| {
-        let (_, canonical) = SYNONYMS.iter().find(|(synonym, _)| *synonym == word)?;
-        own().find(|key| Some(*key) == canonical.rsplit('.').next())
-    })
+    let synonym = || {
+        let mut synonyms = SYNONYMS.iter().filter(|(synonym, _)| *synonym == word);
+        synonyms.find_map(|(_, canonical)| own().find(|key| Some(*key) == canonical.rsplit('.').next()))
+    };
+    // As in `retention` for `retention_days`.
+    let with_unit = || {
+        let is_unit = |rest: &str| ["_days", "_mib", "_gib", "_milliseconds"].contains(&rest);
+        own().find(|key| key.strip_prefix(word).is_some_and(is_unit))
+    };
+    nearest(word, own()).or_else(synonym).or_else(with_unit)
 }
 
 /// Returns the hint for an unknown key. Searches its own table, then the synonyms, then all tables.

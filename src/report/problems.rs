@@ -36,7 +36,7 @@ pub fn text(problems: &[Problem], paint: OutputStyle) -> String {
     text
 }
 
-/// Converts a problem to JSON, with the file, line and column of every label.
+/// Converts a problem to JSON, with the file, line and column of every label and of its fix.
 pub fn json(problem: &Problem) -> Value {
     let problem = problem.resolved();
     let severity = match problem.severity {
@@ -47,12 +47,21 @@ pub fn json(problem: &Problem) -> Value {
         let (line, column) = problem.source.line_column(span.start);
         json!({ "file": problem.source.name, "line": line, "column": column, "text": text })
     };
+    let fix = problem.fix.as_ref().map(|fix| {
+        let (line, column) = problem.source.line_column(fix.span.start);
+        let (end_line, end_column) = problem.source.line_column(fix.span.end);
+        json!({
+            "file": problem.source.name, "line": line, "column": column, "end_line": end_line,
+            "end_column": end_column, "text": fix.text, "exact": fix.is_exact,
+        })
+    });
     json!({
         "type": "problem",
         "severity": severity,
         "code": problem.code,
         "message": problem.message,
         "help": problem.help,
+        "fix": fix,
         "places": problem.labels.iter().map(label).collect::<Vec<_>>(),
     })
 }

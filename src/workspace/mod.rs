@@ -19,6 +19,7 @@ pub mod local_inputs;
 pub(crate) mod lock_file;
 pub(crate) mod missing_secrets;
 mod namesakes;
+mod named_template;
 pub(crate) mod operator_key;
 pub(crate) mod outputs;
 pub(crate) mod overrides;
@@ -229,7 +230,9 @@ impl Workspace {
             let location = &resource.location;
             let message = format!("template {name} does not exist");
             let problem = Problem::error(&location.source, "HAC-E089", location.span.clone(), message);
-            Some(problem.help("create the template in templates/ next to the inventory, or correct the name"))
+            let problem =
+                problem.help("create the template in templates/ next to the inventory, or correct the name");
+            Some(named_template::locate(problem, name, &self.inventory, &self.renderer))
         });
         let mut problems: Vec<Problem> = missing.collect();
         problems.dedup();

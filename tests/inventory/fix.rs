@@ -1,6 +1,7 @@
 //! Turns the hint of a problem into text edits, so that tests can check whether the hint works.
 //!
-//! Hints are recognized by their wording: "remove the line", "did you mean", "write", "add a line",
+//! A problem's own fix is used if it has one. Other hints are recognized by their wording:
+//! "remove the line", "did you mean", "write", "add a line",
 //! "belongs in" and "the next free address is". Other hints produce no edits.
 
 use std::ops::Range;
@@ -12,6 +13,9 @@ pub(super) type Edit = (Range<usize>, String);
 
 /// Returns the edits that the hint spells out, or none if it leaves the choice to the user.
 pub(super) fn edits(problem: &Problem) -> Vec<Edit> {
+    if let Some(fix) = &problem.fix {
+        return vec![(fix.span.clone(), fix.text.clone())];
+    }
     let help = problem.help.as_deref().unwrap_or_default();
     let location = problem.location();
     let (text, span) = (&location.source.text, location.span);

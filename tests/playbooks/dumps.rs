@@ -27,8 +27,10 @@ deletefile) rm \"$(to \"$2\")\" ;;
 esac",
     ),
 ];
-const ENABLE_DUMPS: (&str, &str) =
-    ("[dumps]\nenabled    = false\nrecipients = []", "[dumps]\nrecipients = [\"age1x\"]\noffsite = true");
+const ENABLE_DUMPS: (&str, &str) = (
+    "[dumps]\nenabled    = false\nrecipients = []",
+    "[dumps]\nrecipients = [\"age1cy0su9fwf3gf9mw868g5yut09p6nytfmmnktexz2ya5uqg9vl9sss4euqm\"]\noffsite = true",
+);
 const DAY: i64 = 86_400;
 /// The current time in these tests: 2026-12-21, 03:00 UTC.
 const TODAY: i64 = 1_797_822_000;

@@ -39,7 +39,7 @@ const SAMPLES: [&str; 11] = [
     "1{}",
     "example.org/{}:1",
     "secret://{}",
-    "ssh-{}",
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHGsPtUqHXiJEkGmZcJzNXg0bGGqYLkgfPRkCmqJkWtR {}",
     "x.{}",
 ];
 
@@ -174,7 +174,10 @@ fn read_back(
                 let Some((name, expected)) = value.get(start..start + 5).and_then(|tag| sent.get(tag)) else {
                     continue;
                 };
-                if !value[start..].starts_with(expected) {
+                // The `xn--` form of an international host name starts with the name's ASCII characters.
+                let ascii: String = expected.chars().filter(char::is_ascii).chain(['-']).collect();
+                let expected = if value[..start].ends_with("xn--") { &ascii } else { expected };
+                if !value[start..].starts_with(expected.as_str()) {
                     altered.insert(format!("{name} in {template} is {value:?}, not {expected:?}"));
                 }
                 arrived.insert(format!("{name} in {template}"));
@@ -367,7 +370,7 @@ fn typed_keys_refuse_what_their_service_cannot_use() {
         ("s3", "bucket = 'b$(id -un)'", "HAC-E030"),
         ("s3", "endpoint = 's3.example.org/bucket'", "HAC-E030"),
         ("dns", "records = { 'a/b' = '10.0.0.1' }", "HAC-E030"),
-        ("app", "memory = '256mb'", "HAC-E030"),
+        ("app", "memory = '256 megs'", "HAC-E030"),
         ("app", "env = { 'A=B' = 1 }", "HAC-E030"),
         ("ingress", "version = 'v3.7.15-a #b'", "HAC-E019"),
         ("backup", "full = \"Sun\\u00a002:00\"", "HAC-E018"),
@@ -384,10 +387,7 @@ fn typed_keys_accept_unusual_values_that_work() {
     for (table, lines) in [
         ("s3", "bucket = 'tenant:Old_Bucket.1'\nendpoint = '[fd00::1]:9000'\nprefix = 'my backups/é'"),
         ("dns", "records = { '*.Lab.example' = '10.0.0.1', '_srv.example.' = '10.0.0.2' }"),
-        (
-            "app",
-            "memory = '1.5Gi'\ncpu = '.5'\nimage = 'host:5000/a_b@sha256:0a'\nenv = { 'spring.a-b' = 1 }",
-        ),
+        ("app", "memory = '1.5Gi'\ncpu = '.5'\nimage = 'host:5000/a_b:V1'\nenv = { 'spring.a-b' = 1 }"),
         (
             "timescaledb",
             "parameters = { TimeZone = 'UTC', jit = 'f', work_mem = '64 MB', include_dir = 'd' }",

@@ -31,7 +31,7 @@ compose = [
   { name = "coolify", host = "node1", file = "coolify/compose.yaml.j2", directories = ["/data/coolify/ssh"] },
 ]
 coolify = { enabled = true }
-kamal = { enabled = true, hosts = ["node3"], authorized_keys = ["ssh-ed25519 AAAA"] }
+kamal = { enabled = true, hosts = ["node3"], authorized_keys = ["ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHGsPtUqHXiJEkGmZcJzNXg0bGGqYLkgfPRkCmqJkWtR"] }
 job = { enabled = true, command = ["cleanup"] }
 edge = { enabled = true }
 route = { enabled = true, names = ["wiki.example.org"], hosts = ["node3"] }
@@ -45,7 +45,7 @@ backup_copy = { enabled = true }
 data_backup = { enabled = true }
 redis = { hosts = ["node1", "node2", "node3"], persistence = "1s" }
 sentinel = { enabled = true }
-dumps = { enabled = true, recipients = ["age1x"] }
+dumps = { enabled = true, recipients = ["age1cy0su9fwf3gf9mw868g5yut09p6nytfmmnktexz2ya5uqg9vl9sss4euqm"] }
 pihole = { enabled = true, url = "https://192.168.15.2" }
 manifests = { enabled = true, files = ["metallb/pool.yaml.j2"] }
 s3 = { enabled = true, endpoint = "s3.example.org", bucket = "cold" }

@@ -11,11 +11,16 @@ use crate::inventory::time_count::{Days, Milliseconds, Seconds};
 use crate::inventory::value::address::{AddressRange, Cidr};
 use crate::inventory::value::certificates::Certificates;
 use crate::inventory::value::choice::{Period, Scalar};
+use crate::inventory::value::command::Command;
+use crate::inventory::value::counts::Bytes;
 use crate::inventory::value::invalid::InvalidValue;
+use crate::inventory::value::quantity::{Cpu, Quota};
 use crate::inventory::value::service_names::{data_key, record_name, registry_host, variable};
 use crate::inventory::value::text::{
-    Bucket, Calendar, DnsName, Email, Endpoint, HostOrTag, HostPath, Image, Name, Quantity, Release,
-    SecretName, SiteName, Size, Text, Url, User, Word,
+    AgeRecipient, Bucket, Calendar, Capacity, DnsName, Email, Endpoint, FilePath, Fingerprint, HostOrTag,
+    HostPath, HttpUrl, Image, Interface, IpNetwork, MailServer, Mailbox, Memory, Name, ProbePath, Quantity,
+    RecordName, Release, ReleaseWithV, SecretName, SiteName, Size, SshPublicKey, Text, Url, UrlPath, User,
+    WebOrigin, Word,
 };
 use crate::inventory::value::variable_value::VariableValue;
 use crate::inventory::value::volume::VolumeText;
@@ -61,8 +66,11 @@ fn json<T: Value + Serialize>(value: Node<'_, '_>, path: &str, reader: &mut Read
 pub(super) const TYPES: &[Type] = &[
     named::<bool>("bool"),
     named::<u32>("number"),
+    named::<i64>("integer"),
+    named::<Bytes>("bytes"),
     named::<u16>("port"),
     named::<Text>("text"),
+    named::<Command>(COMMAND),
     named::<Word>("identifier"),
     named::<Scalar>("value"),
     named::<BTreeMap<String, Scalar>>("table"),
@@ -71,27 +79,45 @@ pub(super) const TYPES: &[Type] = &[
     named::<HostOrTag>("selector"),
     named::<Ipv4Addr>("address"),
     named::<Cidr>("network"),
+    named::<IpNetwork>("ip_network"),
+    named::<Interface>("interface"),
     named::<AddressRange>("range"),
     named::<DnsName>("dns_name"),
     named::<SiteName>("site_name"),
+    named::<RecordName>("record_name"),
     named::<HostPath>("path"),
+    named::<FilePath>("file_path"),
     named::<User>("user"),
     named::<Size>("size"),
+    named::<Capacity>("capacity"),
+    named::<Memory>("memory"),
+    named::<Cpu>("cpu"),
     named::<Period>("duration"),
     named::<Milliseconds>("milliseconds"),
     named::<Seconds>("seconds"),
     named::<Days>("days"),
     named::<Calendar>("calendar"),
     named::<Release>("release"),
+    named::<ReleaseWithV>("release_with_v"),
     named::<Email>("email"),
+    named::<Mailbox>("mailbox"),
+    named::<MailServer>("mail_server"),
     named::<Bucket>("bucket"),
     named::<Endpoint>("endpoint"),
     named::<Url>("url"),
+    named::<HttpUrl>("http_url"),
+    named::<WebOrigin>("origin"),
+    named::<UrlPath>("url_path"),
+    named::<ProbePath>("probe_path"),
     named::<Image>("image"),
     named::<Quantity>("quantity"),
+    named::<Quota>("quota"),
     named::<Certificates>("certificates"),
     named::<VolumeText>("volume"),
     named::<VariableValue>(VARIABLE_VALUE),
+    named::<AgeRecipient>("recipient"),
+    named::<SshPublicKey>("ssh_public_key"),
+    named::<Fingerprint>("fingerprint"),
     named::<Scalar>(PARAMETER),
     named::<SecretName>(SECRET),
     named::<SecretName>(GIVEN_SECRET),
@@ -104,6 +130,9 @@ pub(super) type KeyCheck = fn(&str) -> Result<(), InvalidValue>;
 /// The types that the keys of a table can have.
 pub(super) const KEY_TYPES: &[(&str, KeyCheck)] =
     &[("dns_name", record_name), ("variable", variable), ("data_key", data_key), ("registry", registry_host)];
+
+/// The type of a whole argument list. Like other lists, it is empty by default.
+pub(super) const COMMAND: &str = "command";
 
 /// The value of a PostgreSQL parameter, in a table whose keys are the parameter names.
 pub(super) const PARAMETER: &str = "parameter";

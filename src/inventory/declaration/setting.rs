@@ -7,7 +7,9 @@ use super::constraints::Constraints;
 use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, SECRET_REFERENCE, VARIABLE_VALUE, form};
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
+use crate::inventory::value::characters::quoted;
 use crate::inventory::value::choice::unknown_choice;
+use crate::inventory::value::proposal::verified;
 use crate::inventory::value::text::HostOrTag;
 use crate::inventory::value::variable_value::{Part, PartKind};
 
@@ -57,23 +59,39 @@ impl Setting {
     }
 
     pub(super) fn read(&self, value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Json> {
+        if !self.choices.is_empty() {
+            return self.read_choice(value, path, reader);
+        }
         let read = (self.form.read)(value, path, reader)?;
         if let (Some(check), DeValue::Table(table)) = (self.key_check, value.get_ref()) {
             // Skip the keys that are missing from `read`, because their values have already been rejected.
             for key in table.keys().filter(|key| read.get(key.get_ref().as_ref()).is_some()) {
-                if let Err(mut invalid) = check(key.get_ref()) {
+                if let Err(invalid) = check(key.get_ref()) {
+                    let mut invalid = verified(invalid, key.get_ref(), &check, "a valid key");
                     invalid.message.insert_str(0, "has a key that ");
+                    invalid.proposal = invalid.correction().cloned().map(Box::new);
                     reader.reject_value(invalid, key.span(), path);
                 }
             }
         }
-        match read.as_str().filter(|word| !self.choices.is_empty() && !self.choices.contains(word)) {
-            Some(word) => {
-                reader.reject_value(unknown_choice(word, self.choices), value.span(), path);
-                None
-            }
-            None => Some(read),
+        Some(read)
+    }
+
+    fn read_choice(&self, value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Json> {
+        let word = value.get_ref().as_str();
+        if word.is_some_and(|word| self.choices.contains(&word)) {
+            return Some(word.into());
         }
+        let raw = reader.raw(value).lines().next().unwrap_or_default();
+        let mut invalid =
+            unknown_choice(word.unwrap_or(raw).trim_matches(['[', ']', '"', '\'', ' ']), self.choices);
+        let shown = word.map_or_else(|| raw.escape_debug().to_string().replace("\\\"", "\""), quoted);
+        invalid.message = format!("is {shown}; allowed values: {}", self.choices.join(", "));
+        if value.get_ref().is_table() && !raw.starts_with('{') {
+            invalid.proposal = None;
+        }
+        reader.reject_value(invalid, value.span(), path);
+        None
     }
 
     /// Returns the message and hint if `table` violates a constraint of this setting. `tables` are all enabled

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use toml::Spanned;
 
 use super::constraints::Constraints;
-use super::form::{Form, GIVEN_SECRET, KEY_TYPES, KeyCheck, SECRET, TYPES, Type, form};
+use super::form::{COMMAND, Form, GIVEN_SECRET, KEY_TYPES, KeyCheck, SECRET, TYPES, Type, form};
 use super::raw::{RawSetting, TypeName};
 use super::read::{DeclarationParser, is_valid_name, leak};
 use super::setting::{ENABLED, HOSTS, Setting};
@@ -188,6 +188,7 @@ impl DeclarationParser<'_> {
             TypeName::One(_) if [SECRET, GIVEN_SECRET].contains(&kind) => {
                 (kind, one, json!(format!("secret://{}-{name}", self.name)))
             }
+            TypeName::One(_) if kind == COMMAND => (kind, one, json!([])),
             TypeName::One(_) => (kind, one, Json::Null),
             TypeName::List(_) => (kind, list, json!([])),
             TypeName::Table { .. } => (kind, table, json!({})),

@@ -3,7 +3,7 @@
 use crate::inventory::table::table;
 use crate::inventory::value::Switch;
 use crate::inventory::value::choice::choice;
-use crate::inventory::value::text::{DnsName, Release, SecretName};
+use crate::inventory::value::text::{DnsName, ReleaseWithoutV, SecretName};
 
 choice! {
     /// The protocol that the tunnel uses to connect to Cloudflare.
@@ -22,7 +22,7 @@ table! {
         /// whether an Advanced Certificate at Cloudflare covers the host names; required two or more levels below the zone
         advanced_certificate: bool = false;
         /// cloudflared version
-        version: Release = "2026.8.2".into();
+        version: ReleaseWithoutV = "2026.8.2".into();
         /// protocol that the tunnel uses to connect to Cloudflare
         protocol: Protocol = Protocol::Auto;
         /// secret that holds the Cloudflare API token for creating the tunnel and its DNS record

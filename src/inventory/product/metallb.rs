@@ -3,7 +3,7 @@
 use crate::inventory::table::table;
 use crate::inventory::value::Switch;
 use crate::inventory::value::address::AddressRange;
-use crate::inventory::value::text::Release;
+use crate::inventory::value::text::ReleaseWithV;
 
 table! {
     /// `[metallb]`
@@ -11,7 +11,7 @@ table! {
         /// enable the component; true if the table is present
         enabled: Switch;
         /// MetalLB version
-        version: Release = "v0.16.1".into();
+        version: ReleaseWithV = "v0.16.1".into();
         /// addresses that MetalLB may assign; defaults to the ingress VIP
         pool: Vec<AddressRange>;
     }

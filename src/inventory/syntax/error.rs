@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::base::fix::Fix;
 use crate::base::problem::Problem;
 use crate::base::span::Source;
 
@@ -51,17 +52,24 @@ impl ParseError<'_> {
         example::key_at(schema(), &self.source.text, self.start, self.line.key)
     }
 
-    /// Returns a hint that suggests the first of `values` that `key` accepts, or else an example value.
-    pub(crate) fn write(&self, key: &str, values: &[String]) -> String {
-        let Some((table, known)) = example::key_at(schema(), &self.source.text, self.start, key) else {
-            return values
-                .first()
-                .map_or_else(|| format!("write {key} = ..."), |value| format!("write {key} = {value}"));
+    /// Returns the edit that replaces the line, except for its indentation and a comment after its value.
+    pub(crate) fn replace_line(&self, line: &str, is_exact: bool) -> Fix {
+        let start = self.start + self.text.len() - self.text.trim_start().len();
+        let end = if self.line.value.is_empty() { self.whole().end } else { self.line.value_span.end };
+        Fix { span: start.min(end)..end, text: line.to_owned(), is_exact }
+    }
+
+    /// Proposes the line with the first of `values` that `key` accepts, or else with an example value.
+    pub(crate) fn propose(&self, problem: Problem, key: &str, values: &[String]) -> Problem {
+        let known = example::key_at(schema(), &self.source.text, self.start, key);
+        let accepted = values.iter().find(|value| known.is_none_or(|(_, known)| (known.accepts)(value)));
+        let example = || known.and_then(|(table, known)| example::value(schema(), table, known));
+        let Some(value) = accepted.cloned().or_else(example) else {
+            return problem.help(format!("write {key} = ..."));
         };
-        match values.iter().find(|value| (known.accepts)(value)) {
-            Some(value) => format!("write {key} = {value}"),
-            None => format!("write for example {}", example::line(schema(), table, known)),
-        }
+        let line = format!("{key} = {value}");
+        let lead = if accepted.is_some() { "write" } else { "write for example" };
+        problem.help(format!("{lead} {line}")).fix(self.replace_line(&line, accepted.is_some()))
     }
 
     /// Returns true if the line continues with a second key or value.

@@ -11,10 +11,11 @@ use crate::base::span::{Source, line_of};
 pub(crate) fn replace_bare_cr(text: &str) -> Option<(String, usize)> {
     let bytes = text.as_bytes();
     let mut repaired = bytes.to_vec();
+    let has_line_feed = text.contains('\n');
     let (mut first, mut in_string) = (None, false);
     for (at, byte) in bytes.iter().enumerate() {
         match byte {
-            b'"' => in_string = !in_string,
+            b'"' => in_string = has_line_feed && !in_string,
             b'\n' => in_string = false,
             // Inside a string, a CR is a stray control character and not a line ending.
             b'\r' if !in_string && bytes.get(at + 1) != Some(&b'\n') => {

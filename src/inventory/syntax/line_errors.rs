@@ -4,6 +4,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::base::fix::{Fix, apply_fixes};
 use crate::base::problem::Problem;
 use crate::base::span::Source;
 
@@ -12,6 +13,8 @@ use super::error::ParseError;
 use super::letters::{describe_char, plain, script, to_ascii};
 use super::line::{Line, as_value, bare_chars, is_key};
 use crate::inventory::suggest::nearest;
+use crate::inventory::value::command::plain_words;
+use crate::inventory::value::invalid::toml_string;
 use crate::secrets::redact::toml_literal::without_comment;
 
 /// Returns true if `line` is a table header, even if a bracket is missing.
@@ -37,6 +40,8 @@ const HEURISTICS: &[Heuristic] = &[
     missing_value,
     malformed_string,
     comma_in_number,
+    colons_in_table,
+    unquoted_items,
     trailing_content,
     leading_zero,
     misspelled_boolean,
@@ -72,22 +77,26 @@ fn comma_in_number(parse_error: &ParseError<'_>) -> Option<Problem> {
     let decimal = (groups.len() == 2).then(|| value.replace(',', "."));
     let mut candidates: Vec<String> = whole.into_iter().chain(decimal).collect();
     candidates.retain(|number| parse_error.known().is_none_or(|(_, known)| (known.accepts)(number)));
-    let help = match &candidates[..] {
-        [whole, decimal] => format!("write {key} = {whole}, or {decimal} if the comma is a decimal point"),
-        candidates => parse_error.write(key, candidates),
-    };
-    Some(
-        parse_error
-            .error(value_span.clone(), format!("`{key}` is {value}; a TOML number cannot contain a comma"))
-            .help(help),
-    )
+    let message = format!("`{key}` is {value}; a TOML number cannot contain a comma");
+    let problem = parse_error.error(value_span.clone(), message);
+    Some(match &candidates[..] {
+        [whole, decimal] => problem
+            .help(format!("write {key} = {whole}, or {decimal} if the comma is a decimal point"))
+            .fix(Fix::suggested(value_span.clone(), whole)),
+        candidates => parse_error.propose(problem, key, candidates),
+    })
 }
 
 fn typographic_quote(parse_error: &ParseError<'_>) -> Option<Problem> {
     let (offset, quote) = bare_chars(parse_error.text).find(|(_, c)| TYPOGRAPHIC_QUOTES.contains(c))?;
     let start = parse_error.start + offset;
     let message = format!("{quote} is a typographic quote, U+{:04X}", u32::from(quote));
-    Some(parse_error.error(start..start + quote.len_utf8(), message).help("type a plain \" instead"))
+    let problem = parse_error.error(start..start + quote.len_utf8(), message);
+    let line = without_comment(parse_error.text).trim().replace(TYPOGRAPHIC_QUOTES, "\"");
+    if line.parse::<toml::Table>().is_err() || !line.contains('=') {
+        return Some(problem.help("type a plain \" instead"));
+    }
+    Some(problem.help(format!("write {line}, with plain quotes")).fix(parse_error.replace_line(&line, true)))
 }
 
 /// Detects a non-ASCII character that resembles a letter, space or punctuation mark.
@@ -102,7 +111,7 @@ fn look_alike(parse_error: &ParseError<'_>) -> Option<Problem> {
     let problem = parse_error.error(start..start + found.len_utf8(), describe_char(found));
     let whole = without_comment(parse_error.text).trim();
     Some(match to_ascii(whole) {
-        Some(plain) => problem.help(format!("write {plain}")),
+        Some(plain) => problem.help(format!("write {plain}")).fix(parse_error.replace_line(&plain, true)),
         None => problem.help("an unquoted key may contain only a-z, A-Z, 0-9, - and _"),
     })
 }
@@ -126,7 +135,8 @@ fn incomplete_header(parse_error: &ParseError<'_>) -> Option<Problem> {
         return None;
     }
     let problem = parse_error.error(parse_error.whole(), format!("{header} is not a complete table header"));
-    Some(problem.help(format!("write {whole}, on its own line")))
+    let fix = whole.parse::<toml::Table>().ok().map(|_| Fix::exact(parse_error.whole(), &whole));
+    Some(problem.help(format!("write {whole}, on its own line")).fix(fix))
 }
 
 /// Detects an unterminated multi-line string.
@@ -148,7 +158,7 @@ fn commented_out_value(parse_error: &ParseError<'_>) -> Option<Problem> {
     }
     let at = parse_error.start + body.len();
     let message = format!("`{key}` has no value: # starts a comment");
-    Some(parse_error.error(at..at + 1, message).help(parse_error.write(key, &[value])))
+    Some(parse_error.propose(parse_error.error(at..at + 1, message), key, &[value]))
 }
 
 fn missing_value(parse_error: &ParseError<'_>) -> Option<Problem> {
@@ -159,7 +169,7 @@ fn missing_value(parse_error: &ParseError<'_>) -> Option<Problem> {
         let problem =
             parse_error.error(parse_error.whole(), format!("`{key}` is followed by a colon; TOML uses ="));
         return Some(match as_value(value) {
-            Some(value) if is_key(key) => problem.help(parse_error.write(key, &[value])),
+            Some(value) if is_key(key) => parse_error.propose(problem, key, &[value]),
             _ => problem.help("each line must be key = value, [table] or # comment"),
         });
     }
@@ -169,11 +179,15 @@ fn missing_value(parse_error: &ParseError<'_>) -> Option<Problem> {
     let is_empty_value = assigned && line.value.is_empty();
     let parser_found_no_value =
         message.starts_with("key with no value") || message.starts_with("unquoted keys cannot");
-    let problem = || parse_error.error(parse_error.whole(), format!("`{}` has no value", line.key));
-    let needed = parse_error.known().is_some_and(|(_, key)| key.required);
-    let help = parse_error.write(line.key, &[]);
-    (is_empty_value || parser_found_no_value)
-        .then(|| problem().help(if needed { help } else { format!("{help}, or remove the line") }))
+    if !is_empty_value && !parser_found_no_value {
+        return None;
+    }
+    let problem = parse_error.error(parse_error.whole(), format!("`{}` has no value", line.key));
+    let mut problem = parse_error.propose(problem, line.key, &[]);
+    if !parse_error.known().is_some_and(|(_, key)| key.required) {
+        problem.help = problem.help.map(|help| format!("{help}, or remove the line"));
+    }
+    Some(problem)
 }
 
 fn malformed_string(parse_error: &ParseError<'_>) -> Option<Problem> {
@@ -188,7 +202,7 @@ fn malformed_string(parse_error: &ParseError<'_>) -> Option<Problem> {
     let problem = || parse_error.error(value_span.clone(), message);
     let open = parse_error.message.starts_with("invalid basic string")
         || parse_error.message.starts_with("invalid literal string");
-    open.then(|| problem().help(parse_error.write(key, &[format!("{value}{quote}"), value[1..].to_owned()])))
+    open.then(|| parse_error.propose(problem(), key, &[format!("{value}{quote}"), value[1..].to_owned()]))
 }
 
 fn trailing_content(parse_error: &ParseError<'_>) -> Option<Problem> {
@@ -207,7 +221,7 @@ fn leading_zero(parse_error: &ParseError<'_>) -> Option<Problem> {
     let problem = || parse_error.error(value_span.clone(), message);
     let number = value.trim_start_matches('0');
     let number = if number.is_empty() { "0" } else { number };
-    applies.then(|| problem().help(parse_error.write(key, &[number.to_owned(), format!("\"{value}\"")])))
+    applies.then(|| parse_error.propose(problem(), key, &[number.to_owned(), format!("\"{value}\"")]))
 }
 
 fn misspelled_boolean(parse_error: &ParseError<'_>) -> Option<Problem> {
@@ -222,13 +236,13 @@ fn misspelled_boolean(parse_error: &ParseError<'_>) -> Option<Problem> {
     }
     let problem =
         parse_error.error(value_span.clone(), format!("`{key}` is {value}; a TOML boolean is true or false"));
-    Some(problem.help(format!("write {key} = {intended}")))
+    Some(parse_error.propose(problem, key, &[intended.to_owned()]))
 }
 
 fn unquoted_string(parse_error: &ParseError<'_>) -> Option<Problem> {
     let Line { key, value, value_span } = &parse_error.line;
     let what = if value.parse::<std::net::IpAddr>().is_ok() { "an IP address" } else { "a string" };
-    let quoted = format!("\"{value}\"");
+    let quoted = toml_string(value);
     let message = match parse_error.known() {
         Some((_, known)) if !(known.accepts)(&quoted) => {
             format!("`{key}` is {value}; expected {}", known.expects)
@@ -236,9 +250,47 @@ fn unquoted_string(parse_error: &ParseError<'_>) -> Option<Problem> {
         _ => format!("`{key}` is {value} without quotes; {what} must be quoted"),
     };
     let choices = parse_error.known().map_or("", |(_, known)| known.expects).split('"').skip(1).step_by(2);
-    let near = format!("{:?}", nearest(value, choices).unwrap_or_default());
+    let near = nearest(value, choices).map(toml_string);
+    let words = plain_words(&value.replace(", ", " ")).unwrap_or_default();
+    let items: Vec<String> = words.iter().map(|word| toml_string(word)).collect();
+    let list = (!items.is_empty()).then(|| format!("[{}]", items.join(", ")));
+    let values: Vec<String> = [quoted].into_iter().chain(near).chain(list).collect();
     let problem = || parse_error.error(value_span.clone(), message);
-    parse_error.is_bare().then(|| problem().help(parse_error.write(key, &[quoted, near])))
+    parse_error.is_bare().then(|| parse_error.propose(problem(), key, &values))
+}
+
+/// Detects an inline table in the notation of JSON or YAML, as in `env = { A: "1" }`.
+fn colons_in_table(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let Line { key, value, value_span } = &parse_error.line;
+    let colons = bare_chars(value).filter(|(_, c)| *c == ':' && value.starts_with('{'));
+    let edits: Vec<Fix> = colons.map(|(at, _)| Fix::exact(at..at + 1, " =")).collect();
+    let fixed = apply_fixes(value, &edits);
+    let is_valid = !edits.is_empty() && as_value(&fixed).is_some_and(|valid| valid == fixed);
+    let problem = || parse_error.error(value_span.clone(), format!("`{key}` contains a colon; TOML uses ="));
+    is_valid
+        .then(|| problem().help(format!("write {key} = {fixed}")).fix(Fix::exact(value_span.clone(), &fixed)))
+}
+
+/// Detects strings without quotes in a list or inline table, as in `hosts = [node1, node2]`.
+fn unquoted_items(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let Line { key, value, value_span } = &parse_error.line;
+    if !value.starts_with(['[', '{']) {
+        return None;
+    }
+    let (mut fixed, mut start) = (String::new(), 0);
+    for (at, delimiter) in bare_chars(value).filter(|(_, c)| "[]{},=".contains(*c)) {
+        let (piece, word) = (&value[start..at], value[start..at].trim());
+        let item = as_value(word).filter(|_| delimiter != '=').unwrap_or_else(|| word.to_owned());
+        fixed.push_str(&piece.replacen(word, &item, 1));
+        fixed.push(delimiter);
+        start = at + 1;
+    }
+    let is_valid =
+        start == value.len() && fixed != *value && as_value(&fixed).is_some_and(|valid| valid == fixed);
+    let problem =
+        || parse_error.error(value_span.clone(), format!("`{key}` contains a string without quotes"));
+    is_valid
+        .then(|| problem().help(format!("write {key} = {fixed}")).fix(Fix::exact(value_span.clone(), &fixed)))
 }
 
 fn malformed_list(parse_error: &ParseError<'_>) -> Option<Problem> {

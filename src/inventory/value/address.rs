@@ -1,11 +1,11 @@
-//! IPv4 networks and address ranges: parsing, arithmetic and error messages.
+//! Networks and IPv4 address ranges: parsing, arithmetic and error messages.
 
 use std::fmt;
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::{Serialize, Serializer};
 
-use super::invalid::InvalidValue;
+use super::invalid::{Confidence, InvalidValue};
 
 const CODE: &str = "HAC-E029";
 
@@ -44,21 +44,19 @@ impl Cidr {
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, InvalidValue> {
-        let Some((address, prefix)) = text.split_once('/') else {
-            let address = parse_ipv4(text)?;
-            let guess = Self::new(address, 24);
-            return Err(InvalidValue::new(CODE, format!("is {text:?}, but a network needs a prefix length"))
-                .help(format!("write for example \"{guess}\"")));
-        };
-        let address = parse_ipv4(address)?;
-        let Some(prefix) = prefix.parse::<u8>().ok().filter(|bits| *bits <= 32 && !prefix.starts_with('+'))
-        else {
-            return Err(InvalidValue::new(
-                CODE,
-                format!("is {text:?}; the prefix length must be from 0 to 32"),
-            )
-            .help(format!("write for example \"{}\"", Self::new(address, 24))));
-        };
+        let (address, prefix) =
+            text.split_once('/').map_or((text, None), |(start, bits)| (start, Some(bits)));
+        if address.parse::<Ipv6Addr>().is_ok() {
+            let message = format!("is {text:?}, an IPv6 network; this key takes only IPv4 networks");
+            return Err(InvalidValue::new(CODE, message).help("write an IPv4 network, or remove the value"));
+        }
+        if ["any", "all", "*"].contains(&text) {
+            return Err(
+                InvalidValue::new(CODE, format!("is {text:?}, which is not a network")).correct("0.0.0.0/0")
+            );
+        }
+        let address = parse_ipv4(address).map_err(|invalid| invalid.inside(text, address))?;
+        let prefix = parse_prefix(text, address, prefix)?;
         let cidr = Self::new(address, prefix);
         if cidr.network == address {
             return Ok(cidr);
@@ -67,8 +65,57 @@ impl Cidr {
             CODE,
             format!("is {text:?}, which is not a network address because it has host bits set"),
         )
-        .help(format!("write \"{cidr}\"")))
+        .correct(&cidr.to_string()))
     }
+}
+
+/// Parses the prefix length of the network `text`.
+fn parse_prefix(text: &str, address: Ipv4Addr, prefix: Option<&str>) -> Result<u8, InvalidValue> {
+    let likely = Cidr::new(address, 24);
+    let Some(prefix) = prefix else {
+        let invalid = InvalidValue::new(CODE, format!("is {text:?}, but a network needs a prefix length"));
+        return Err(if address.is_unspecified() {
+            invalid.guess("0.0.0.0/0")
+        } else if address == likely.network {
+            invalid.guess(&likely.to_string())
+        } else {
+            let wording = format!("write VALUE for this address, or \"{likely}\" for its network");
+            invalid.propose(Confidence::Guess, &format!("{address}/32"), &wording)
+        });
+    };
+    prefix.parse::<u8>().ok().filter(|bits| *bits <= 32 && !prefix.starts_with('+')).ok_or_else(|| {
+        let invalid = InvalidValue::new(CODE, format!("is {text:?}; the prefix length must be from 0 to 32"));
+        let netmask = prefix.parse::<Ipv4Addr>().ok().map(u32::from);
+        match (0..=32).find(|bits| Some(mask(*bits)) == netmask) {
+            Some(bits) => invalid.correct(&Cidr::new(address, bits).to_string()),
+            None => invalid.guess(&likely.to_string()),
+        }
+    })
+}
+
+/// Parses an IPv4 or IPv6 network. A single address stands for the network of only that address.
+pub(crate) fn ip_network(text: &str) -> Result<String, InvalidValue> {
+    let (address, prefix) = text.split_once('/').map_or((text, None), |(start, bits)| (start, Some(bits)));
+    let address = match address.parse() {
+        Ok(IpAddr::V6(address)) => address,
+        Ok(IpAddr::V4(address)) if prefix.is_none() => return Ok(format!("{address}/32")),
+        Err(_) if text.matches(':').count() > 1 => {
+            let message = format!("is {text:?}, which is not an IPv6 network");
+            return Err(InvalidValue::new(CODE, message).help("use the form \"2001:db8::/32\""));
+        }
+        _ => return Cidr::parse(text).map(|network| network.to_string()),
+    };
+    let Some(bits) = prefix.map_or(Some(128), |bits| bits.parse::<u32>().ok()).filter(|bits| *bits <= 128)
+    else {
+        let message = format!("is {text:?}; the prefix length must be from 0 to 128");
+        return Err(InvalidValue::new(CODE, message).guess(&format!("{address}/64")));
+    };
+    let network = Ipv6Addr::from(u128::from(address) & u128::MAX.checked_shl(128 - bits).unwrap_or(0));
+    if network == address {
+        return Ok(format!("{network}/{bits}"));
+    }
+    let message = format!("is {text:?}, which is not a network address because it has host bits set");
+    Err(InvalidValue::new(CODE, message).correct(&format!("{network}/{bits}")))
 }
 
 fn mask(prefix: u8) -> u32 {
@@ -125,12 +172,19 @@ impl AddressRange {
         let Some((first, last)) = text.split_once('-') else {
             return parse_ipv4(text).map(Self::single);
         };
-        let range = Self { first: parse_ipv4(first.trim())?, last: parse_ipv4(last.trim())? };
+        let parse = |part: &str| parse_ipv4(part.trim()).map_err(|invalid| invalid.inside(text, part));
+        let first = parse(first)?;
+        if let Ok(octet) = last.trim().parse::<u8>() {
+            let [a, b, c, _] = first.octets();
+            let message = format!("is {text:?}, but a range must end with a full address");
+            return Err(InvalidValue::new(CODE, message).correct(&format!("{first}-{a}.{b}.{c}.{octet}")));
+        }
+        let range = Self { first, last: parse(last)? };
         if range.first <= range.last {
             return Ok(range);
         }
         Err(InvalidValue::new(CODE, format!("is {text:?}, a range that ends before it starts"))
-            .help(format!("write \"{}-{}\"", range.last, range.first)))
+            .correct(&format!("{}-{}", range.last, range.first)))
     }
 }
 
@@ -156,19 +210,18 @@ pub(crate) fn parse_ipv4(text: &str) -> Result<Ipv4Addr, InvalidValue> {
 fn address_error(text: &str) -> InvalidValue {
     let invalid = |why: &str| InvalidValue::new(CODE, format!("is {text:?}, {why}"));
     if text.trim() != text && text.trim().parse::<Ipv4Addr>().is_ok() {
-        return invalid("which has leading or trailing whitespace")
-            .help(format!("write \"{}\"", text.trim()));
+        return invalid("which has leading or trailing whitespace").correct(text.trim());
     }
     if text.parse::<Ipv6Addr>().is_ok() {
-        return invalid("an IPv6 address; nodes and VIPs must use IPv4")
-            .help("write the node's IPv4 address");
+        return invalid("an IPv6 address; this key takes only IPv4")
+            .help("write the IPv4 address of that machine");
     }
     if let Some((address, rest)) = text.split_once(['/', ':'])
         && address.parse::<Ipv4Addr>().is_ok()
     {
         let suffix_kind = if text.contains('/') { "prefix length" } else { "port" };
         return invalid(&format!("but the address must not include the {suffix_kind} {rest}"))
-            .help(format!("write \"{address}\""));
+            .correct(address);
     }
     if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
         return octet_error(text);
@@ -191,7 +244,7 @@ fn octet_error(text: &str) -> InvalidValue {
     let unpadded: Vec<String> =
         octets.iter().map(|octet| octet.parse::<u8>().unwrap_or_default().to_string()).collect();
     invalid(format!("{zero} has a leading zero, which some programs read as octal"))
-        .help(format!("write \"{}\"", unpadded.join(".")))
+        .correct(&unpadded.join("."))
 }
 
 #[cfg(test)]

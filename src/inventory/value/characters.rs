@@ -17,7 +17,10 @@ pub(crate) fn quoted(text: &str) -> String {
 /// Rejects control characters, invisible characters and template delimiters. Applies to every inventory
 /// string, because values are written to files and templates on the nodes.
 pub(crate) fn check_characters(text: &str) -> Result<(), InvalidValue> {
-    if let Some(bad) = text.chars().find(|c| c.is_control() || is_invisible(*c)) {
+    let previous = [' '].into_iter().chain(text.chars());
+    let is_bad =
+        |(before, c): &(char, char)| c.is_control() || (is_invisible(*c) && !is_spelling(*before, *c));
+    if let Some((_, bad)) = previous.zip(text.chars()).find(is_bad) {
         let kind = if bad.is_control() { "control" } else { "invisible" };
         let message =
             format!("is {}: it contains the {kind} character U+{:04X}", quoted(text), u32::from(bad));
@@ -35,8 +38,14 @@ pub(crate) fn check_characters(text: &str) -> Result<(), InvalidValue> {
 
 /// Returns true for invisible characters, including bidirectional overrides and the separators that end a
 /// line in YAML 1.1, which Patroni uses.
-fn is_invisible(c: char) -> bool {
+pub(super) fn is_invisible(c: char) -> bool {
     matches!(c, '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
+}
+
+/// Returns true if the invisible character `c` is part of the spelling of a word or symbol outside ASCII. Persian,
+/// Indic scripts and emoji need the joiners, and right-to-left text needs the direction marks.
+fn is_spelling(before: char, c: char) -> bool {
+    matches!(c, '\u{61c}' | '\u{200c}'..='\u{200f}') && !before.is_ascii() && !is_invisible(before)
 }
 
 pub(crate) fn not_empty(text: &str) -> Result<(), InvalidValue> {
@@ -63,6 +72,11 @@ pub(crate) fn only(text: &str, allowed: fn(char) -> bool, rule: &str) -> Result<
     let shown = if bad == ' ' { "a space".to_owned() } else { format!("`{bad}`") };
     let message = format!("is {}: character {position}, {shown}, is not allowed", quoted(text));
     Err(InvalidValue::new("HAC-E030", message).help(format!("allowed characters: {rule}")))
+}
+
+/// Returns the error for a string that is not `what`.
+pub(crate) fn is_not(text: &str, what: &str) -> InvalidValue {
+    InvalidValue::new("HAC-E030", format!("is {}, which is not {what}", quoted(text)))
 }
 
 pub(crate) fn at_most(text: &str, limit: usize, what: &str) -> Result<(), InvalidValue> {

@@ -3,11 +3,12 @@
 use std::fmt;
 use std::time::Duration;
 
+use jiff::{Span, SpanRelativeTo};
 use serde::{Serialize, Serializer};
 use toml::de::DeValue;
 
 use super::characters::check_characters;
-use super::invalid::InvalidValue;
+use super::invalid::{Confidence, InvalidValue};
 use super::{Value, read_text};
 use crate::base::duration;
 use crate::inventory::reader::{Node, Reader};
@@ -63,9 +64,26 @@ pub(crate) use choice;
 pub(crate) fn unknown_choice(text: &str, all: &[&str]) -> InvalidValue {
     let invalid = InvalidValue::new("HAC-E017", format!("is {text:?}; allowed values: {}", all.join(", ")));
     match crate::inventory::suggest::nearest(text, all.iter().copied()) {
-        Some(near) => invalid.help(format!("did you mean \"{near}\"?")),
-        None => invalid.help(format!("write \"{}\"", all.join("\" or \""))),
+        Some(near) if near.eq_ignore_ascii_case(text) => {
+            invalid.propose(Confidence::Exact, near, "did you mean VALUE?")
+        }
+        Some(near) => invalid.propose(Confidence::Guess, near, "did you mean VALUE?"),
+        None => {
+            let others: String = all.iter().skip(1).map(|other| format!(" or \"{other}\"")).collect();
+            invalid.propose(Confidence::Guess, all.first().unwrap_or(&""), &format!("write VALUE{others}"))
+        }
     }
+}
+
+/// Parses a duration in the notation of Go, systemd, Prometheus or `PostgreSQL`, such as `1h30m` or `5 min`.
+pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
+    duration::parse(text).or_else(|| {
+        let span = text.parse::<Span>().ok().filter(|span| !span.is_negative() && !text.contains(':'))?;
+        let years = Duration::from_hours(u64::try_from(span.get_years()).ok()? * 365 * 24);
+        let rest = span.years(0).to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
+        Some(years + Duration::try_from(rest).ok()?)
+            .filter(|length| length.subsec_nanos().is_multiple_of(1_000_000))
+    })
 }
 
 /// A duration with a unit: `500ms`, `10s`, `5m`, `2h`, `7d`.
@@ -90,11 +108,20 @@ impl Period {
     }
 
     fn parse(text: &str) -> Result<Self, InvalidValue> {
-        let length = duration::parse(text).ok_or_else(|| {
-            InvalidValue::new("HAC-E012", format!("is {text:?}, which is not a duration"))
-                .help(format!("write {}, such as \"10s\"", duration::SYNTAX))
-        })?;
-        Ok(Self { text: text.to_owned(), length })
+        let Some(length) = parse_duration(text) else {
+            let invalid = InvalidValue::new("HAC-E012", format!("is {text:?}, which is not a duration"));
+            return Err(match text.parse::<u32>() {
+                Ok(number) => invalid.guess(&format!("{number}s")),
+                Err(_) => {
+                    invalid.propose(Confidence::Example, "10s", "write a number and a unit, such as VALUE")
+                }
+            });
+        };
+        Ok(match duration::parse(text) {
+            Some(_) => Self { text: text.to_owned(), length },
+            None if length.subsec_millis() > 0 => Self { text: format!("{}ms", length.as_millis()), length },
+            None => Self::seconds(length.as_secs()),
+        })
     }
 }
 

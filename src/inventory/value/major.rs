@@ -7,7 +7,7 @@ use serde::Serialize;
 use toml::de::DeValue;
 
 use super::Value;
-use super::invalid::InvalidValue;
+use super::invalid::{Confidence, InvalidValue};
 use crate::inventory::reader::{Node, Reader};
 
 /// Versions that have Patroni support, a Debian package and upstream maintenance.
@@ -53,7 +53,11 @@ impl Value for Major {
             let invalid =
                 InvalidValue::new("HAC-E055", format!("is {number}; the supported versions are 14 to 18"));
             reader.reject_value(
-                invalid.help(format!("write version = {DEFAULT_VERSION}")),
+                invalid.propose_toml(
+                    Confidence::Example,
+                    DEFAULT_VERSION.to_string(),
+                    "write version = VALUE",
+                ),
                 value.span(),
                 path,
             );

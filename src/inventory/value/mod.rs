@@ -1,23 +1,37 @@
 //! The [`Value`] trait, which converts a TOML value to a typed one, and its implementations for scalars
 //! and collections.
+//!
+//! A type accepts the spellings that its users know, and converts them to one that templates understand. A
+//! spelling that an earlier release accepted is passed on unchanged, so that an upgrade changes no file on a
+//! node. A type rejects a value with an [`InvalidValue`], which can propose a replacement. The reader shows a
+//! proposal only after the type has accepted it.
 
 pub(crate) mod address;
 pub(crate) mod certificates;
 pub(crate) mod characters;
 pub(crate) mod choice;
+pub(crate) mod command;
+pub(crate) mod counts;
+pub(crate) mod cron;
 pub(crate) mod date;
 pub(crate) mod dns_name;
+pub(crate) mod image;
 pub(crate) mod invalid;
+pub(crate) mod mail;
 pub(crate) mod major;
 pub(crate) mod mismatch;
 pub(crate) mod parsers;
 pub(crate) mod path;
+pub(crate) mod proposal;
+pub(crate) mod public_key;
+pub(crate) mod quantity;
 pub(crate) mod schedule;
 pub(crate) mod service_names;
 pub(crate) mod system_names;
 pub(crate) mod size;
 pub(crate) mod text;
 pub(crate) mod time_zone;
+pub(crate) mod url;
 pub(crate) mod variable_value;
 pub(crate) mod versions;
 pub(crate) mod volume;
@@ -29,10 +43,12 @@ use serde::Serialize;
 use toml::de::{DeTable, DeValue};
 
 use super::reader::{Node, Reader};
+use crate::base::fix::apply_fixes;
 use crate::base::span::Source;
 use address::{AddressRange, Cidr, parse_ipv4};
 use characters::check_characters;
-use invalid::InvalidValue;
+use invalid::{Confidence, InvalidValue};
+use mismatch::Expected;
 
 /// A type that a key of the inventory can have.
 pub(crate) trait Value: Sized {
@@ -49,7 +65,7 @@ pub(crate) trait Value: Sized {
 
     /// Reports that `value` has the wrong type.
     fn mismatch(value: Node<'_, '_>, path: &str, reader: &mut Reader) {
-        reader.mismatch(value, path, Self::EXPECTS, accepts::<Self>);
+        reader.mismatch(value, path, expected::<Self>());
     }
 
     /// Returns the value of a key that is omitted from a table that is present.
@@ -67,12 +83,42 @@ pub(super) fn tried<V>(
     let document = DeTable::parse(&source.text).ok()?;
     let mut reader = Reader::test_only(&source);
     let read = read(document.get_ref().get("a")?, "a", &mut reader);
-    read.filter(|_| reader.problems.is_empty())
+    read.filter(|_| reader.has_accepted_all())
 }
 
 /// Returns true if a key of type `T` accepts `value`, given in TOML syntax.
 pub(crate) fn accepts<T: Value>(value: &str) -> bool {
     tried(value, T::read).is_some()
+}
+
+/// Returns the tests with which a hint finds a replacement of type `T`.
+pub(crate) fn expected<T: Value>() -> Expected {
+    Expected {
+        description: T::EXPECTS,
+        accepts: accepts::<T>,
+        repair: |value| repaired(value, |value, reader| drop(T::read(value, "a", reader))),
+    }
+}
+
+/// Applies the corrections that `read` proposes for `value`, in TOML syntax, until it accepts the value.
+fn repaired(value: &str, read: fn(Node<'_, '_>, &mut Reader)) -> Option<(String, Confidence)> {
+    let (mut text, mut confidence) = (format!("a = {value}"), Confidence::Exact);
+    for _ in 0..3 {
+        let source = Source::new("", text);
+        let document = DeTable::parse(&source.text).ok()?;
+        let mut reader = Reader::repairing(&source);
+        read(document.get_ref().get("a")?, &mut reader);
+        if reader.has_accepted_all() {
+            return Some((source.text.strip_prefix("a = ")?.to_owned(), confidence));
+        }
+        let fixes: Vec<_> =
+            reader.problems.iter().map(|problem| problem.fix.as_deref()).collect::<Option<_>>()?;
+        if fixes.iter().any(|fix| !fix.is_exact) {
+            confidence = Confidence::Guess;
+        }
+        text = apply_fixes(&source.text, fixes);
+    }
+    None
 }
 
 /// Reads a string through `parse`; any other TOML type is a mismatch.
@@ -82,11 +128,12 @@ pub(crate) fn read_text<T: Value>(
     reader: &mut Reader,
     parse: impl Fn(&str) -> Result<T, InvalidValue>,
 ) -> Option<T> {
-    let DeValue::String(text) = value.get_ref() else {
+    let Some(text) = reader.string(value) else {
         T::mismatch(value, path, reader);
         return None;
     };
-    parse(text).map_err(|invalid| reader.reject_value(invalid, value.span(), path)).ok()
+    let check = |text: &str| parse(text).map(drop);
+    parse(&text).map_err(|invalid| reader.reject_text(invalid, value, path, &check, T::EXPECTS)).ok()
 }
 
 macro_rules! parsed {
@@ -111,7 +158,7 @@ parsed! {
 }
 
 macro_rules! integer {
-    ($($type:ty, $least:literal, $expects:literal;)+) => {$(
+    ($($type:ty, $least:expr, $expects:literal;)+) => {$(
         impl Value for $type {
             const EXPECTS: &'static str = $expects;
             fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
@@ -138,6 +185,7 @@ integer! {
     u16, 1, "a port from 1 to 65535";
     u32, 0, "a non-negative integer";
     u64, 0, "a non-negative integer";
+    i64, i64::MIN, "an integer";
 }
 
 impl Value for bool {
@@ -195,7 +243,7 @@ impl<T: Value> Value for Vec<T> {
     const REQUIRED: bool = false;
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         let DeValue::Array(items) = value.get_ref() else {
-            reader.no_list(value, path, T::EXPECTS, accepts::<Self>);
+            reader.no_list(value, path, T::EXPECTS, expected::<Self>());
             // If the user wrote `[table]` instead of `[[table]]`, read the table as the list's only item, so
             // that its keys are still checked.
             let table = T::EXPECTS == "a table" && matches!(value.get_ref(), DeValue::Table(_));
@@ -207,6 +255,11 @@ impl<T: Value> Value for Vec<T> {
         for (index, item) in items.iter().enumerate() {
             let path = format!("{path}[{index}]");
             reader.record_span(&path, item.span());
+            if let Some(invalid) = mismatch::joined_items(item.get_ref(), accepts::<T>) {
+                reader.reject_value(invalid, item.span(), &path);
+                list.push(T::placeholder());
+                continue;
+            }
             list.push(T::read(item, &path, reader).unwrap_or_else(T::placeholder));
         }
         Some(list)

@@ -5,7 +5,7 @@ use std::path::Path;
 use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error, ErrorKind, context};
 
-use super::service_names::parse_quantity;
+use super::quantity::parse_quantity;
 use super::variable_value::Part;
 use super::volume::Volume;
 

@@ -1,7 +1,7 @@
 //! Validation of paths on nodes and on the control machine. The file system is not accessed.
 
 use super::characters::{only, quoted};
-use super::invalid::InvalidValue;
+use super::invalid::{Confidence, InvalidValue};
 
 /// Removes `//`, `/./` and a trailing slash, and makes the path absolute.
 pub(crate) fn normal(path: &str) -> String {
@@ -10,6 +10,10 @@ pub(crate) fn normal(path: &str) -> String {
 }
 
 pub(crate) fn local_path(text: &str) -> Result<(), InvalidValue> {
+    if let Some(rest) = text.strip_prefix("$HOME/").or_else(|| text.strip_prefix("${HOME}/")) {
+        let message = format!("is {}; variables are not expanded in a path", quoted(text));
+        return Err(InvalidValue::new("HAC-E030", message).correct(&format!("~/{rest}")));
+    }
     only(text, |c| !"`$;|&<>*?\"'\\".contains(c), "all characters except ` $ ; | & < > * ? quotes and \\")
 }
 
@@ -121,6 +125,15 @@ fn rejection_reason(path: &str) -> Option<String> {
 
 /// Checks the path of a directory on a node that one service uses exclusively.
 pub(crate) fn host_path(text: &str) -> Result<(), InvalidValue> {
+    check_path(text, rejection_reason)
+}
+
+/// Checks the path of a file on a node that hacluster only reads.
+pub(crate) fn file_path(text: &str) -> Result<(), InvalidValue> {
+    check_path(text, |_| None)
+}
+
+fn check_path(text: &str, rejection_reason: fn(&str) -> Option<String>) -> Result<(), InvalidValue> {
     only(
         text,
         |c| c.is_ascii_alphanumeric() || "-_.+/~@:".contains(c),
@@ -132,15 +145,16 @@ pub(crate) fn host_path(text: &str) -> Result<(), InvalidValue> {
             invalid("HAC-E034", "; a path must not contain ..".into()).help("write the full path without ..")
         );
     }
+    if let Some(path) = text.strip_suffix(":ro").or_else(|| text.strip_suffix(":rw")) {
+        return Err(invalid("HAC-E034", "; this key takes a path without mount options".into()).guess(path));
+    }
     if !text.starts_with('/') {
         let fixed = normal(text.trim_start_matches("~/"));
         let problem = invalid("HAC-E034", "; a path on a node must start with /".into());
-        let example = "write for example \"/var/lib/…\"".to_owned();
-        return Err(problem.help(if host_path(&fixed).is_ok() {
-            format!("write \"{fixed}\"")
-        } else {
-            example
-        }));
+        return Err(match rejection_reason(&fixed) {
+            None => problem.propose(Confidence::Guess, &fixed, "write VALUE"),
+            Some(_) => problem.help("use a dedicated directory, such as \"/var/lib/…\""),
+        });
     }
     let path = normal(text);
     if let Some(reason) = rejection_reason(&path) {
@@ -148,8 +162,7 @@ pub(crate) fn host_path(text: &str) -> Result<(), InvalidValue> {
     }
     // A trailing slash is accepted, and is removed when the value is read.
     if text.strip_suffix('/').unwrap_or(text) != path {
-        return Err(invalid("HAC-E034", "; a path must not contain // or /./".into())
-            .help(format!("write \"{path}\"")));
+        return Err(invalid("HAC-E034", "; a path must not contain // or /./".into()).correct(&path));
     }
     Ok(())
 }

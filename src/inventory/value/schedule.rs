@@ -1,14 +1,13 @@
-//! Validation of schedules: systemd calendar events and five-field cron expressions.
+//! Schedules as systemd calendar events.
 
 use std::ops::RangeInclusive;
 
 use super::characters::quoted;
-use super::invalid::InvalidValue;
+use super::choice::parse_duration;
+use super::cron::{DAYS, Reason, check_number, is_cron, to_calendar};
+use super::invalid::{Confidence, InvalidValue};
 use super::time_zone::time_zones;
 
-const DAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
-const MONTHS: [&str; 12] =
-    ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
 /// The shorthands from systemd.time(7), "Calendar events".
 const SHORTHANDS: [&str; 9] =
     ["minutely", "hourly", "daily", "weekly", "monthly", "quarterly", "semiannually", "yearly", "annually"];
@@ -16,35 +15,96 @@ const SHORTHANDS: [&str; 9] =
 /// The year of this release. A date in an earlier year can never trigger.
 const THIS_YEAR: u32 = 2026;
 
-type Reason = String;
+/// Parses a calendar event, or a cron expression that means the same as one.
+pub(crate) fn schedule(text: &str) -> Result<String, InvalidValue> {
+    let event = to_calendar(text).unwrap_or_else(|_| text.to_owned());
+    let lower = event.to_ascii_lowercase();
+    calendar(&event).map(|()| if SHORTHANDS.contains(&lower.as_str()) { lower } else { event })
+}
 
 /// Checks a systemd calendar event, such as `Sun 02:00` or `Mon..Fri *-*-* 02:00:00`.
 pub(crate) fn calendar(text: &str) -> Result<(), InvalidValue> {
-    check_calendar(text).map_err(|reason| {
-        let invalid = InvalidValue::new(
-            "HAC-E018",
-            format!("is {}, which is not a systemd calendar event: {reason}", quoted(text)),
-        );
-        invalid
-            .help("write for example \"Sun 02:00\"; `systemd-analyze calendar` shows when an event triggers")
+    let invalid = |reason: &str| {
+        let message = format!("is {}, which is not a systemd calendar event: {reason}", quoted(text));
+        let wording = "write for example VALUE; `systemd-analyze calendar` shows when an event triggers";
+        InvalidValue::new("HAC-E018", message).propose(Confidence::Example, "Sun 02:00", wording)
+    };
+    if is_cron(text) {
+        return Err(match to_calendar(text) {
+            Ok(event) => invalid("this is cron syntax").correct(&event),
+            Err(reason) => invalid(&reason),
+        });
+    }
+    let Err(reason) = check_calendar(text) else { return Ok(()) };
+    let is_valid = |event: &String| check_calendar(event).is_ok();
+    Err(match (Some(respelled(text)).filter(is_valid), from_words(text).filter(is_valid)) {
+        (Some(event), _) => invalid(&reason).correct(&event),
+        (None, Some(event)) => invalid(&reason).guess(&event),
+        (None, None) => invalid(&reason),
     })
 }
 
-fn check_calendar(text: &str) -> Result<(), Reason> {
-    if SHORTHANDS.contains(&text) {
-        return Ok(());
+/// Replaces the steps and ranges of cron, and spaces that systemd rejects.
+fn respelled(text: &str) -> String {
+    let word = |word: &str| {
+        if word.contains(':') {
+            word.replace("*/", "0/").replace('-', "..")
+        } else {
+            word.replace("*/", "1/")
+        }
+    };
+    text.replace(", ", ",").split_ascii_whitespace().map(word).collect::<Vec<_>>().join(" ")
+}
+
+/// Converts an English schedule, such as `every 15 minutes`, `6h` or `Sunday at 2am`, to a calendar event.
+fn from_words(text: &str) -> Option<String> {
+    let lower = text.to_ascii_lowercase();
+    let interval = lower.trim_start_matches('@').trim_start_matches("every").trim();
+    let minutes = parse_duration(interval).or_else(|| parse_duration(&format!("1 {interval}")));
+    match minutes.filter(|length| length.as_secs().is_multiple_of(60)).map(|length| length.as_secs() / 60) {
+        Some(60) => return Some("hourly".to_owned()),
+        Some(1440) => return Some("daily".to_owned()),
+        Some(10_080) => return Some("weekly".to_owned()),
+        Some(step @ 1..60) if 60_u64.is_multiple_of(step) => return Some(format!("*:0/{step}")),
+        Some(step @ 61..1440) if 1440_u64.is_multiple_of(step) && step.is_multiple_of(60) => {
+            return Some(format!("0/{}:00", step / 60));
+        }
+        _ => {}
     }
-    if check_cron(text).is_ok() {
-        return Err("this is cron syntax".to_owned());
+    let is_filler = |word: &str| ["every", "day", "daily", "nightly", "weekly", "at", "on"].contains(&word);
+    let joined = text.replace(" am", "am").replace(" pm", "pm").replace(" AM", "am").replace(" PM", "pm");
+    let words = joined.split_ascii_whitespace().filter(|word| !is_filler(&word.to_ascii_lowercase()));
+    Some(words.map(|word| from_clock(word).unwrap_or_else(|| word.to_owned())).collect::<Vec<_>>().join(" "))
+}
+
+/// Converts a time such as `2am`, `2:30pm` or `midnight` to 24-hour notation.
+fn from_clock(word: &str) -> Option<String> {
+    let word = word.to_ascii_lowercase().replace("midnight", "12am").replace("noon", "12pm");
+    let (time, offset) =
+        word.strip_suffix("am").map(|time| (time, 0)).or_else(|| Some((word.strip_suffix("pm")?, 12)))?;
+    let (hour, minute) = time.split_once(':').unwrap_or((time, "00"));
+    let hour = hour.parse::<u8>().ok().filter(|hour| (1..=12).contains(hour))?;
+    Some(format!("{:02}:{minute}", hour % 12 + offset))
+}
+
+fn check_calendar(text: &str) -> Result<(), Reason> {
+    if text.trim() != text {
+        return Err("it starts or ends with a space".to_owned());
     }
     let mut words: Vec<&str> = text.split_ascii_whitespace().collect();
     let last = words.last().copied().filter(|_| words.len() > 1).unwrap_or_default();
     if is_time_zone(last) {
         words.pop();
+        if text.ends_with(&format!("  {last}")) {
+            return Err("several spaces precede the time zone".to_owned());
+        }
     } else if last.contains('/') && last.starts_with(|c: char| c.is_ascii_alphabetic()) {
         return Err(format!("{last:?} is not a time zone"));
     }
     let mut rest = words.as_slice();
+    if matches!(rest, [word] if SHORTHANDS.contains(&word.to_ascii_lowercase().as_str())) {
+        return Ok(());
+    }
     if let [first, more @ ..] = rest
         && first.starts_with(|c: char| c.is_ascii_alphabetic())
     {
@@ -92,6 +152,9 @@ fn check_date(text: &str) -> Result<(), Reason> {
         return Err(format!("{text} is in the past and never triggers"));
     }
     check_field(month, "a month", &(1..=12))?;
+    if text[front.len()..].starts_with('~') {
+        return check_days_from_end(day);
+    }
     check_field(day, "a day", &(1..=31))?;
     let longest = match month.trim_start_matches('0') {
         "2" => 29,
@@ -104,6 +167,18 @@ fn check_date(text: &str) -> Result<(), Reason> {
     Ok(())
 }
 
+/// Checks days that count from the end of the month. Their steps run towards that end.
+fn check_days_from_end(text: &str) -> Result<(), Reason> {
+    text.split(',').try_for_each(|part| match part.split_once('/').filter(|_| !part.contains("..")) {
+        Some((start, step)) => {
+            check_number(Some(start), "a day", &(2..=28))?;
+            check_number(Some(step), "a step", &(1..=start.parse::<u32>().unwrap_or(1) - 1))
+        }
+        None if part == "*" && part != text => Err("* cannot be part of a list".to_owned()),
+        None => check_field(part, "a day", &(1..=28)),
+    })
+}
+
 fn check_time(text: &str) -> Result<(), Reason> {
     let parts: Vec<&str> = text.split(':').collect();
     let (hour, minute, second) = match parts[..] {
@@ -113,84 +188,46 @@ fn check_time(text: &str) -> Result<(), Reason> {
     };
     check_field(hour, "an hour", &(0..=23))?;
     check_field(minute, "a minute", &(0..=59))?;
-    check_field(second.split_once('.').map_or(second, |(whole, _)| whole), "a second", &(0..=59))
+    check_seconds(second)
 }
 
-/// Checks one calendar field, such as `*`, `*/2`, `1,3`, `1..5` or `0/15`.
+/// Checks the seconds of a time, which can have fractions.
+fn check_seconds(text: &str) -> Result<(), Reason> {
+    let whole = |number: &str| match number.split_once('.') {
+        Some((whole, fraction)) if whole != "*" && fraction.parse::<u64>().is_ok() => whole.to_owned(),
+        _ => number.to_owned(),
+    };
+    let part = |part: &str| {
+        let (span, step) = part.split_once('/').map_or((part, None), |(span, step)| (span, Some(step)));
+        let ends: Vec<String> = span.split("..").map(whole).collect();
+        if step.is_none() && ends.len() == 2 && ends[0].parse::<u32>().ok() == ends[1].parse::<u32>().ok() {
+            return Err(format!("{span} is not a range of seconds"));
+        }
+        Ok(ends.join("..") + &step.map_or_else(String::new, |step| format!("/{}", whole(step))))
+    };
+    let parts: Vec<String> = text.split(',').map(part).collect::<Result<_, _>>()?;
+    check_field(&parts.join(","), "a second", &(0..=59))
+}
+
+/// Checks one calendar field, such as `*`, `1,3`, `1..5` or `0/15`.
 fn check_field(text: &str, what: &str, range: &RangeInclusive<u32>) -> Result<(), Reason> {
+    if text == "*" {
+        return Ok(());
+    }
     text.split(',').try_for_each(|part| {
         let (span, step) = part.split_once('/').map_or((part, None), |(span, step)| (span, Some(step)));
-        check_number(step, "a step", &(1..=*range.end()))?;
         if span == "*" {
-            return Ok(());
+            return Err(format!("{text:?} needs a number in place of *"));
         }
         let (from, to) = span.split_once("..").map_or((span, None), |(from, to)| (from, Some(to)));
         check_number(Some(from), what, range)?;
         check_number(to, what, range)?;
-        match to.map(|to| (from.parse::<u32>(), to.parse::<u32>())) {
-            Some((Ok(first), Ok(last))) if first > last => Err(format!("{span} runs backwards")),
-            _ => Ok(()),
+        let first = from.parse::<u32>().unwrap_or_default();
+        match to.and_then(|to| to.parse::<u32>().ok()) {
+            Some(last) if first > last => Err(format!("{span} runs backwards")),
+            Some(_) => check_number(step, "a step", &(1..=*range.end())),
+            None => check_number(step, "a step", &(1..=range.end() - first)),
         }
-    })
-}
-
-fn check_number(text: Option<&str>, what: &str, range: &RangeInclusive<u32>) -> Result<(), Reason> {
-    let Some(text) = text else { return Ok(()) };
-    let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    if digits && text.parse().is_ok_and(|number| range.contains(&number)) {
-        return Ok(());
-    }
-    Err(format!("{text:?} is not {what} from {} to {}", range.start(), range.end()))
-}
-
-/// Checks a cron expression such as `0 * * * *`. K3s also accepts `@daily` and `@every 6h`.
-pub(crate) fn cron(text: &str) -> Result<(), InvalidValue> {
-    check_cron(text).map_err(|reason| {
-        let invalid = InvalidValue::new(
-            "HAC-E018",
-            format!("is {}, which is not a cron schedule: {reason}", quoted(text)),
-        );
-        invalid.help("write minute, hour, day, month and weekday, such as \"0 * * * *\" for every hour")
-    })
-}
-
-fn check_cron(text: &str) -> Result<(), Reason> {
-    if ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"].contains(&text) {
-        return Ok(());
-    }
-    if let Some(every) = text.strip_prefix("@every ") {
-        let split = every.find(|c: char| !c.is_ascii_digit()).unwrap_or(0);
-        let valid = split > 0 && matches!(&every[split..], "s" | "m" | "h") && every[..split] != *"0";
-        return if valid { Ok(()) } else { Err(format!("{every:?} is not a duration")) };
-    }
-    let fields: Vec<&str> = text.split_ascii_whitespace().collect();
-    let [minute, hour, day, month, weekday] = fields[..] else {
-        return Err(format!("it has {} fields, not five", fields.len()));
-    };
-    let days: Vec<String> = DAYS.iter().map(|day| day[..3].to_uppercase()).collect();
-    let days: Vec<&str> = days.iter().map(String::as_str).collect();
-    check_cron_field(minute, "a minute", &(0..=59), &[])?;
-    check_cron_field(hour, "an hour", &(0..=23), &[])?;
-    check_cron_field(day, "a day", &(1..=31), &[])?;
-    check_cron_field(month, "a month", &(1..=12), &MONTHS)?;
-    check_cron_field(weekday, "a weekday", &(0..=6), &days)
-}
-
-fn check_cron_field(
-    text: &str,
-    what: &str,
-    range: &RangeInclusive<u32>,
-    names: &[&str],
-) -> Result<(), Reason> {
-    let known = |word: &str| names.contains(&&*word.to_uppercase());
-    text.split(',').try_for_each(|part| {
-        let (span, step) = part.split_once('/').map_or((part, None), |(span, step)| (span, Some(step)));
-        check_number(step, "a step", &(1..=*range.end()))?;
-        if span == "*" || span == "?" {
-            return Ok(());
-        }
-        let mut ends = span.splitn(2, '-').filter(|end| !known(end));
-        ends.try_for_each(|end| check_number(Some(end), what, range))
     })
 }
 
@@ -214,26 +251,6 @@ mod tests {
              *-*-31..1|*-*-* 10..8:00|02:00 Foo/Bar|02:00 XYZ|02:00 Europe/Berln|2020-01-01";
         for text in bad.split('|') {
             assert!(calendar(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn validates_cron_expressions() {
-        for text in ["0 * * * *", "*/5 0-6 1,15 JAN-MAR mon", "@daily", "@every 6h", "0 0 ? * 0"] {
-            assert!(cron(text).is_ok(), "{text}");
-        }
-        for text in [
-            "1s",
-            "* * * *",
-            "60 * * * *",
-            "0 24 * * *",
-            "0 0 0 * *",
-            "0 0 * * 8",
-            "Sun 02:00",
-            "@every x",
-            "*/0 * * * *",
-        ] {
-            assert!(cron(text).is_err(), "{text}");
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use super::characters::{at_most, not_empty, only, quoted};
 use super::invalid::InvalidValue;
+use super::url::host_and_port;
 
 /// Checks a package version according to Debian Policy 5.6.12.
 pub(crate) fn package_version(text: &str) -> Result<(), InvalidValue> {
@@ -56,11 +57,13 @@ pub(crate) fn proxy(text: &str) -> Result<(), InvalidValue> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "-.:/[]".contains(c);
     only(text, allowed, "letters, digits and - . : / [ ]")?;
     let authority = text.strip_prefix("http://").map(|rest| rest.strip_suffix('/').unwrap_or(rest));
-    if authority.is_none_or(|authority| authority.is_empty() || authority.contains('/')) {
+    if authority.is_none_or(|authority| host_and_port(authority).is_none()) {
         let message = format!("is {}; a proxy must have the form http://ADDRESS:PORT", quoted(text));
-        return Err(
-            InvalidValue::new("HAC-E030", message).help("write for example \"http://192.168.15.1:3128\"")
-        );
+        let invalid = InvalidValue::new("HAC-E030", message);
+        return Err(match host_and_port(text) {
+            Some(_) => invalid.correct(&format!("http://{text}")),
+            None => invalid.example("http://192.168.15.1:3128"),
+        });
     }
     Ok(())
 }
@@ -69,7 +72,7 @@ pub(crate) fn interface(text: &str) -> Result<(), InvalidValue> {
     // `ip` displays a stacked interface as `name@parent`.
     if let Some((name, _)) = text.split_once('@').filter(|(name, _)| interface(name).is_ok()) {
         let message = format!("is {}; the part after @ is the parent interface of {name}", quoted(text));
-        return Err(InvalidValue::new("HAC-E030", message).help(format!("write \"{name}\"")));
+        return Err(InvalidValue::new("HAC-E030", message).correct(name));
     }
     only(text, |c| c.is_ascii_alphanumeric() || "-_.:".contains(c), "letters, digits, -, _, . and :")?;
     // Linux limits interface names to 15 bytes (IFNAMSIZ is 16, including the final NUL).

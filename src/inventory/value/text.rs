@@ -5,19 +5,42 @@ use std::ops::Deref;
 
 use serde::Serialize;
 
-use crate::secrets::age::check_recipient;
-
+use super::address::ip_network;
 use super::characters::{check_characters, not_empty, only, quoted};
-use super::dns_name::{dns_name, host_or_address, label, site_name};
+use super::cron::cron;
+use super::dns_name::{host_name, host_or_address, label, site_name};
+use super::image::image;
 use super::invalid::InvalidValue;
-use super::path::{host_path, local_path, normal};
-use super::schedule::{calendar, cron};
-use super::service_names::{endpoint, image, quantity, registry_host, s3_name, url};
+use super::mail::{email, mail_server, mailbox};
+use super::path::{file_path, host_path, local_path, normal};
+use super::public_key::{age_recipient, fingerprint, recipient, ssh_public_key};
+use super::quantity::{memory, quantity};
+use super::schedule::schedule;
+use super::service_names::{endpoint, record_name, registry_host, s3_name, variable};
+use super::size::{capacity, size};
 use super::system_names::{extension_name, interface, package_version, postgres_name, proxy, user};
 use super::time_zone::time_zone;
-use super::versions::{email, k3s, release, size};
+use super::url::{http_url, origin, probe_path, url, url_path};
+use super::versions::{k3s, release, release_with_v, release_without_v};
 use super::{Value, read_text};
 use crate::inventory::reader::{Node, Reader};
+
+/// The result of a rule: nothing if the rule only checks a string, or the spelling to which it converts it.
+trait Accepted {
+    fn spelling(self, original: &str) -> String;
+}
+
+impl Accepted for () {
+    fn spelling(self, original: &str) -> String {
+        original.to_owned()
+    }
+}
+
+impl Accepted for String {
+    fn spelling(self, _original: &str) -> String {
+        self
+    }
+}
 
 macro_rules! text {
     ($($(#[doc = $doc:literal])+ $name:ident, $expects:literal, $check:expr $(, $normal:expr)?;)+) => {$(
@@ -50,9 +73,9 @@ macro_rules! text {
             fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
                 read_text(value, path, reader, |text| {
                     check_characters(text)?;
-                    $check(text)?;
-                    $(let text = &$normal(text);)?
-                    Ok(Self(text.to_owned()))
+                    let text = $check(text)?.spelling(text);
+                    $(let text = $normal(&text);)?
+                    Ok(Self(text))
                 })
             }
             fn placeholder() -> Self {
@@ -66,9 +89,13 @@ text! {
     /// A DNS label: the name of a cluster or a node.
     Name, "a name in quotes", label;
     /// A host name with dots, such as `app.example.org`.
-    DnsName, "a host name in quotes", dns_name;
+    DnsName, "a host name in quotes", host_name;
+    /// The name of a DNS record or key, which can contain `_` and `*`.
+    RecordName, "a DNS name in quotes", record_name;
+    /// An IPv4 or IPv6 network.
+    IpNetwork, "an IPv4 or IPv6 network in quotes, such as \"192.0.2.0/24\"", ip_network;
     /// A host name that a web server answers for. `*.example.org` stands for all names one level below a domain.
-    SiteName, "a host name in quotes", site_name, str::to_ascii_lowercase;
+    SiteName, "a host name in quotes", site_name;
     /// A host name, or an IPv4 or IPv6 address.
     HostOrAddress, "a host name or an IP address in quotes", host_or_address, str::to_ascii_lowercase;
     /// A Unix account.
@@ -83,6 +110,8 @@ text! {
     Proxy, "a URL in quotes, such as \"http://192.168.15.1:3128\"", proxy;
     /// An absolute path on a node.
     HostPath, "an absolute path in quotes", host_path, normal;
+    /// The absolute path of a file on a node.
+    FilePath, "an absolute path in quotes", file_path, normal;
     /// A path on the control machine. `~` is the user's home directory.
     LocalPath, "a path in quotes", local_path;
     /// A role to add, or to remove if it starts with `-`.
@@ -93,18 +122,38 @@ text! {
     SecretName, "a reference such as \"secret://name\"", secret_name;
     /// A public key to which the secrets file is encrypted.
     Recipient, "a public key in quotes, such as \"age1...\" or \"ssh-ed25519 ...\"", recipient;
+    /// A public key to which `age` encrypts on a node.
+    AgeRecipient, "a public key in quotes, such as \"age1...\" or \"ssh-ed25519 ...\"", age_recipient;
+    /// A line of `authorized_keys`.
+    SshPublicKey, "an SSH public key in quotes", ssh_public_key;
+    /// The fingerprint of the key that signs a package repository.
+    Fingerprint, "a fingerprint of 40 hexadecimal digits in quotes", fingerprint;
+    /// The name of an environment variable.
+    Variable, "the name of a variable in quotes", variable;
     /// A version of a Debian package.
     PackageVersion, "a version in quotes, such as \"17.6-0+deb13u1\"", package_version;
     /// A release of K3s.
     K3sRelease, "a release in quotes, such as \"v1.36.3+k3s1\"", k3s;
     /// The release version of a program other than K3s, such as `v0.16.1`.
     Release, "a release in quotes, such as \"v0.16.1\"", release;
+    /// A release whose tag starts with `v`.
+    ReleaseWithV, "a release in quotes, such as \"v0.16.1\"", release_with_v;
+    /// A release whose tag starts with a digit.
+    ReleaseWithoutV, "a release in quotes, such as \"2026.8.2\"", release_without_v;
+    /// A size of at least 1 MiB, or zero, in Redis syntax.
+    Capacity, "a size in quotes, such as \"256mb\"", capacity;
+    /// The memory of a container, as a Kubernetes quantity.
+    Memory, "an amount of memory in quotes, such as \"256Mi\"", memory;
     /// A size in Redis syntax.
     Size, "a size in quotes, such as \"256mb\"", size;
     /// An email address, such as the contact address for a CA.
     Email, "an email address in quotes, such as \"me@example.org\"", email;
+    /// An email address whose domain can be a local host name.
+    Mailbox, "an email address in quotes, such as \"me@example.org\"", mailbox;
+    /// The host and optional port of an SMTP server.
+    MailServer, "a mail server in quotes, such as \"smtp.example.org:587\"", mail_server;
     /// A schedule as a systemd calendar event.
-    Calendar, "a calendar event in quotes, such as \"Sun 02:00\"", calendar;
+    Calendar, "a calendar event or cron line in quotes, such as \"Sun 02:00\"", schedule;
     /// A schedule as a cron expression.
     Cron, "a cron schedule in quotes, such as \"0 * * * *\"", cron;
     /// A zone of the tz database, such as `Europe/Berlin`.
@@ -117,6 +166,14 @@ text! {
     Endpoint, "a host name in quotes, such as \"s3.example.org\"", endpoint;
     /// A URL.
     Url, "a URL in quotes, such as \"https://192.168.15.2\"", url;
+    /// A URL whose scheme is `http` or `https`.
+    HttpUrl, "a URL in quotes, such as \"https://192.168.15.2\"", http_url;
+    /// The scheme, host and port of a web page.
+    WebOrigin, "an origin in quotes, such as \"https://www.example.org\"", origin;
+    /// The path of a URL, with an optional query.
+    UrlPath, "a URL path in quotes, such as \"/up\"", url_path;
+    /// The path of a container's health check.
+    ProbePath, "a URL path in quotes, such as \"/up\"", probe_path;
     /// A reference to a container image.
     Image, "an image in quotes, such as \"ghcr.io/you/shop:1.4\"", image;
     /// The host and optional port of a container registry.
@@ -149,19 +206,23 @@ fn word(text: &str) -> Result<(), InvalidValue> {
     // The value becomes a command argument, where it could be mistaken for an option or a path.
     if let Some(first) = text.chars().next().filter(|c| ['-', '/', '.', ':'].contains(c)) {
         let message = format!("is {}; an identifier cannot start with {first}", quoted(text));
-        return Err(
-            InvalidValue::new("HAC-E030", message).help("start the identifier with a letter or digit")
-        );
+        let invalid = InvalidValue::new("HAC-E030", message);
+        return Err(match text.strip_prefix("./").or_else(|| text.strip_prefix('/')) {
+            Some(relative) => invalid.guess(relative),
+            None => invalid.help("start the identifier with a letter or digit"),
+        });
     }
     only(text, |c| c.is_ascii_alphanumeric() || "-_.+:/@".contains(c), "letters, digits and - _ . + : / @")
 }
 
 fn role_change(text: &str) -> Result<(), InvalidValue> {
-    role(text.strip_prefix('-').unwrap_or(text))
+    let name = text.strip_prefix('-').unwrap_or(text);
+    role(name).map_err(|invalid| invalid.inside(text, name))
 }
 
 fn host_or_tag(text: &str) -> Result<(), InvalidValue> {
-    text.strip_prefix('@').map_or_else(|| label(text), role)
+    text.strip_prefix('@')
+        .map_or_else(|| label(text), |name| role(name).map_err(|invalid| invalid.inside(text, name)))
 }
 
 /// Checks a tag or a component name such as `node_exporter`.
@@ -180,10 +241,4 @@ fn secret_name(text: &str) -> Result<(), InvalidValue> {
         .help("write \"secret://name\"; store the value with `hacluster secrets`"));
     };
     only(name, |c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_./".contains(c), "a-z, 0-9 and - _ . /")
-}
-
-fn recipient(text: &str) -> Result<(), InvalidValue> {
-    check_recipient(text).map_err(|error| {
-        InvalidValue::new("HAC-E062", format!("is {}, {}", quoted(text), error.why)).help(error.fix)
-    })
 }

@@ -1,7 +1,7 @@
 //! Validation of time zones against the list that all supported operating systems provide.
 
 use super::characters::{only, quoted};
-use super::invalid::InvalidValue;
+use super::invalid::{Confidence, InvalidValue};
 use crate::inventory::suggest::nearest;
 
 pub(crate) fn time_zones() -> impl Iterator<Item = &'static str> + Clone {
@@ -9,18 +9,26 @@ pub(crate) fn time_zones() -> impl Iterator<Item = &'static str> + Clone {
 }
 
 pub(crate) fn time_zone(text: &str) -> Result<(), InvalidValue> {
-    only(text, |c| c.is_ascii_alphanumeric() || "-_+/".contains(c), "letters, digits and - _ + /")?;
+    // A space gets past this check, because "New York" has a suggestion.
+    only(text, |c| c.is_ascii_alphanumeric() || "-_+/ ".contains(c), "letters, digits and - _ + /")?;
     if time_zones().any(|zone| zone == text) {
         return Ok(());
     }
     let invalid = |why: &str| InvalidValue::new("HAC-E017", format!("is {}, {why}", quoted(text)));
-    Err(match (renamed(text), suggest_zone(text)) {
-        (Some(zone), _) => {
-            invalid("an obsolete time zone name").help(format!("write \"{zone}\", the current name"))
+    Err(match (renamed(text), suggest_zone(&text.replace(' ', "_"))) {
+        (Some(zone), _) => invalid("an obsolete time zone name").propose(
+            Confidence::Exact,
+            zone,
+            "write VALUE, the current name",
+        ),
+        (None, Some(zone)) => {
+            invalid("an unknown time zone").propose(Confidence::Guess, zone, "did you mean VALUE?")
         }
-        (None, Some(zone)) => invalid("an unknown time zone").help(format!("did you mean \"{zone}\"?")),
-        (None, None) => invalid("an unknown time zone")
-            .help("write a zone such as \"Europe/Berlin\"; `timedatectl list-timezones` lists all zones"),
+        (None, None) => invalid("an unknown time zone").propose(
+            Confidence::Example,
+            "Europe/Berlin",
+            "write a zone such as VALUE; `timedatectl list-timezones` lists all zones",
+        ),
     })
 }
 

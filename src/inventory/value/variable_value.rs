@@ -7,10 +7,10 @@ use serde::Serialize;
 use serde_json::Value as Json;
 use toml::de::DeValue;
 
-use super::Value;
 use super::choice::Scalar;
 use super::invalid::InvalidValue;
 use super::text::SecretName;
+use super::{Value, read_text};
 use crate::inventory::reader::{Node, Reader};
 
 const SECRET: &str = "secret://";
@@ -94,12 +94,11 @@ impl Value for VariableValue {
     const EXPECTS: &'static str = Scalar::EXPECTS;
 
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
-        if let DeValue::String(text) = value.get_ref() {
-            check(text).map_err(|invalid| reader.reject_value(invalid, value.span(), path)).ok()?;
-            return Some(Self(Json::from(&**text)));
+        if let DeValue::String(_) = value.get_ref() {
+            return read_text(value, path, reader, |text| check(text).map(|()| Self(Json::from(text))));
         }
         let scalar = serde_json::to_value(Scalar::read(value, path, reader)?).ok()?;
-        let written = reader.source.text.get(value.span()).unwrap_or_default();
+        let written = reader.raw(value);
         let printed = scalar.to_string();
         let is_changed = scalar.is_number() && printed != written.replace('_', "");
         Some(Self(if is_changed { Json::from(written) } else { scalar }))

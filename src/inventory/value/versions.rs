@@ -1,9 +1,7 @@
-//! Syntax rules for release versions, sizes and email addresses, which are later passed to other
-//! programs. Whether a release exists is not checked.
+//! Syntax rules for release versions. Whether a release exists is not checked.
 
 use super::characters::quoted;
-use super::dns_name::dns_name;
-use super::invalid::InvalidValue;
+use super::invalid::{Confidence, InvalidValue};
 
 /// Returns the number of parts in a dotted version such as `1.33.4`, or `None` for any other text.
 fn count_version_parts(text: &str) -> Option<usize> {
@@ -28,17 +26,17 @@ pub(crate) fn k3s(text: &str) -> Result<(), InvalidValue> {
     if is_full_version && has_valid_suffix && is_numbered(build, "k3s") && text == format!("v{bare}") {
         return Ok(());
     }
-    let fix = match count_version_parts(core) {
+    let (fix, confidence) = match count_version_parts(core) {
         Some(3) if is_full_version && has_valid_suffix => {
             let build = build.filter(|build| is_numbered(Some(build), "k3s")).unwrap_or("k3s1");
-            format!("v{version}+{build}")
+            (format!("v{version}+{build}"), Confidence::Guess)
         }
-        Some(2) if core.starts_with("1.") => format!("v{core}.1+k3s1"),
-        _ => "v1.36.3+k3s1".to_owned(),
+        Some(2) if core.starts_with("1.") => (format!("v{core}.1+k3s1"), Confidence::Guess),
+        _ => ("v1.36.3+k3s1".to_owned(), Confidence::Example),
     };
     let message = format!("is {}, which is not a K3s release such as v1.36.3+k3s1", quoted(text));
-    Err(InvalidValue::new("HAC-E019", message)
-        .help(format!("write for example \"{fix}\"; the version must be exact")))
+    let wording = "write for example VALUE; the version must be exact";
+    Err(InvalidValue::new("HAC-E019", message).propose(confidence, &fix, wording))
 }
 
 /// Checks a release such as `v0.16.1` or `2026.8.2`.
@@ -51,36 +49,23 @@ pub(crate) fn release(text: &str) -> Result<(), InvalidValue> {
         return Ok(());
     }
     let message = format!("is {}, which is not a release in the form X.Y.Z", quoted(text));
-    Err(InvalidValue::new("HAC-E019", message)
-        .help("write an exact release, such as \"v0.16.1\"; \"latest\" changes over time"))
+    let invalid = InvalidValue::new("HAC-E019", message);
+    Err(if count_version_parts(bare) == Some(2) {
+        invalid.propose(Confidence::Guess, &format!("{text}.0"), "write an exact release, such as VALUE")
+    } else {
+        let wording = "write an exact release, such as VALUE; \"latest\" changes over time";
+        invalid.propose(Confidence::Example, "v0.16.1", wording)
+    })
 }
 
-/// Checks a size in Redis syntax, such as `256mb`.
-pub(crate) fn size(text: &str) -> Result<(), InvalidValue> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let unit = text[digits..].to_ascii_lowercase();
-    if (1..=15).contains(&digits) && ["", "b", "k", "kb", "m", "mb", "g", "gb"].contains(&unit.as_str()) {
-        return Ok(());
-    }
-    let message = format!("is {}, which is not a size", quoted(text));
-    Err(InvalidValue::new("HAC-E012", message)
-        .help("write an integer followed by kb, mb or gb, such as \"256mb\""))
+/// Parses a release of a program whose tags start with `v`, and adds that letter.
+pub(crate) fn release_with_v(text: &str) -> Result<String, InvalidValue> {
+    release_without_v(text).map(|number| format!("v{number}"))
 }
 
-/// Checks an email address such as `me@example.org`.
-pub(crate) fn email(text: &str) -> Result<(), InvalidValue> {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "._+-".contains(c);
-    let is_valid = text.split_once('@').is_some_and(|(local_part, domain)| {
-        !local_part.is_empty()
-            && local_part.chars().all(plain)
-            && domain.contains('.')
-            && dns_name(domain).is_ok()
-    });
-    if is_valid {
-        return Ok(());
-    }
-    let message = format!("is {}, which is not an email address", quoted(text));
-    Err(InvalidValue::new("HAC-E030", message).help("use the form \"me@example.org\""))
+/// Parses a release of a program whose tags are plain numbers, and removes a leading `v`.
+pub(crate) fn release_without_v(text: &str) -> Result<String, InvalidValue> {
+    release(text).map(|()| text.strip_prefix('v').unwrap_or(text).to_owned())
 }
 
 #[cfg(test)]
@@ -112,14 +97,10 @@ mod tests {
     }
 
     #[test]
-    fn validates_releases_sizes_and_email_addresses() {
+    fn validates_releases() {
         for text in ["latest", "/", "--help", "v1", "1.2", "1.2.3.4", ""] {
             assert!(release(text).is_err(), "{text}");
         }
         assert!(release("2026.8.2").is_ok() && release("v0.16.1").is_ok() && release("v0.16.1-rc.1").is_ok());
-        assert!(size("256mb").is_ok() && size("1GB").is_ok() && size("0").is_ok());
-        assert!(size("lots").is_err() && size("mb").is_err() && size("1 gb").is_err());
-        assert!(email("a.b+c@example.org").is_ok());
-        assert!(email("/").is_err() && email("a@b").is_err() && email("@example.org").is_err());
     }
 }

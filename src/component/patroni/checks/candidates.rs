@@ -25,7 +25,7 @@ pub(crate) fn synchronous_nas(inventory: &Inventory) -> Vec<Problem> {
 const MIN_RECOMMENDED_LAG: u64 = 4 * 1024 * 1024;
 
 pub(crate) fn low_lag_limit(inventory: &Inventory) -> Vec<Problem> {
-    let lag = inventory.postgres.maximum_lag_on_failover;
+    let lag = inventory.postgres.maximum_lag_on_failover.0;
     if lag >= MIN_RECOMMENDED_LAG || !inventory.truenas.enabled.on() || !inventory.postgres.enabled.on() {
         return Vec::new();
     }

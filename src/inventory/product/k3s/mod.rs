@@ -6,7 +6,9 @@ pub(crate) mod reserved_memory;
 use crate::inventory::table::table;
 use crate::inventory::value::Switch;
 use crate::inventory::value::address::Cidr;
-use crate::inventory::value::text::{Cron, DnsName, K3sRelease, RegistryHost, SecretName, Size, Text, Word};
+use crate::inventory::value::text::{
+    Capacity, Cron, DnsName, K3sRelease, RegistryHost, SecretName, Text, Word,
+};
 use std::net::Ipv4Addr;
 
 fn network_16(a: u8, b: u8) -> Cidr {
@@ -45,7 +47,7 @@ table! {
         /// apply the CIS benchmark settings that K3s does not enable by default
         hardened: bool = false;
         /// memory reserved for the system on each node; PostgreSQL's buffers are reserved in addition
-        reserved_memory: Size = "1gb".into();
+        reserved_memory: Capacity = "1gb".into();
         /// upstream DNS servers for pods; defaults to those of the node
         nameservers: Vec<Ipv4Addr>;
         /// secret that holds the join token for servers and agents; generated automatically

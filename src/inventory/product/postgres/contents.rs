@@ -250,6 +250,6 @@ fn user(user: &PostgresUser) -> Value {
     })
 }
 
-fn limit(limit: Option<u32>) -> i64 {
-    limit.map_or(-1, i64::from)
+fn limit(limit: Option<impl Into<i64>>) -> i64 {
+    limit.map_or(-1, Into::into)
 }

@@ -21,8 +21,9 @@ use crate::inventory::time_count::Seconds;
 use crate::inventory::value::Switch;
 use crate::inventory::value::address::Cidr;
 use crate::inventory::value::choice::{Scalar, choice};
+use crate::inventory::value::counts::Bytes;
 use crate::inventory::value::major::Major;
-use crate::inventory::value::text::{DnsName, HostPath, SecretName, Size, Text};
+use crate::inventory::value::text::{Capacity, DnsName, HostPath, SecretName, Text};
 use objects::{
     PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSchema, PostgresSlot,
     PostgresUser,
@@ -78,14 +79,14 @@ table! {
         /// with `synchronous`: number of standbys that must confirm a commit
         synchronous_node_count: u32 = 1;
         /// maximum replication lag in bytes at which a replica can be promoted
-        maximum_lag_on_failover: u64 = 33_554_432;
+        maximum_lag_on_failover: Bytes = Bytes(33_554_432);
         /// maximum number of connections; the same on every member
         max_connections: u32 = 100;
         /// size PostgreSQL for each node's hardware: "oltp" for many short queries, "analytics" for few large
         /// ones; off if unset
         tuning: Option<Tuning>;
         /// with `tuning`: memory budget of PostgreSQL on each node; by default, a share of the node's memory
-        memory: Option<Size>;
+        memory: Option<Capacity>;
         /// additional PostgreSQL parameters; memory sizes can be percentages of a node's memory, such as "25%"
         parameters: BTreeMap<String, Scalar>;
         /// packages by extension name, such as `{ hll = ["postgresql-VERSION-hll"] }`; well-known extensions

@@ -7,6 +7,7 @@ use crate::base::sql::token;
 use crate::inventory::table::table;
 use crate::inventory::value::address::Cidr;
 use crate::inventory::value::choice::{Scalar, choice};
+use crate::inventory::value::counts::ConnectionLimit;
 use crate::inventory::value::text::{ExtensionName, PostgresName, SecretName, Text, Word};
 
 choice! {
@@ -50,7 +51,7 @@ table! {
         /// allow the role to stream WAL over replication connections
         replication: bool = false;
         /// maximum number of concurrent connections; unlimited by default
-        connection_limit: Option<u32>;
+        connection_limit: Option<ConnectionLimit>;
         /// roles that this role is a member of
         member_of: Vec<PostgresName>;
         /// session defaults of the role, such as `{ statement_timeout = "30s" }`
@@ -82,7 +83,7 @@ table! {
         /// session defaults in the database, such as `{ search_path = "app, public" }`
         parameters: BTreeMap<String, Scalar>;
         /// maximum number of concurrent connections; unlimited by default
-        connection_limit: Option<u32>;
+        connection_limit: Option<ConnectionLimit>;
         /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
         instance: PostgresInstance = PostgresInstance::Cluster;
     }
