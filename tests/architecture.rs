@@ -94,6 +94,9 @@ fn read_only_commands_hold_no_writable_connection() {
             && !matches!(
                 name.as_str(),
                 "cmd/apply/mod.rs"
+                    | "cmd/app/container.rs"
+                    | "component/app/image/delivery.rs"
+                    | "component/app/image/engine.rs"
                     | "cmd/backup/tasks.rs"
                     | "cmd/data/mod.rs"
                     | "workspace/connection/unlocked_hosts.rs"

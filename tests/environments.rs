@@ -65,7 +65,7 @@ fn tables_are_merged_and_lists_are_replaced() {
 fn errors_name_the_file_and_line_that_sets_the_value() {
     let base = VALID_INVENTORY.replace("version = 17", "verison = 17");
     insta::assert_snapshot!(errors(&project(&base, "[timescaledb]\nport = 'x'\n")), @r"
-    cluster.toml:5 HAC-E012 `timescaledb.port` is \'x\', a string; expected a port from 1 to 65535
+    cluster.toml:5 HAC-E012 `timescaledb.port` is 'x', a string; expected a port from 1 to 65535
     shared/base.toml:25 HAC-E010 unknown key `verison` in [postgres]
     ");
     let conflict = project(VALID_INVENTORY, "[vip]\ndatabase = '192.168.15.102'\n");

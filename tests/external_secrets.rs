@@ -175,7 +175,7 @@ fn invalid_declarations_are_refused() {
     cluster.toml:31:9: error[HAC-E244]: the external secret a has no `field`
     cluster.toml:32:9: error[HAC-E244]: the external secret a has a `field`, which applies only to `vault`
     cluster.toml:31:11: error[HAC-E244]: the external secret a has an empty `command`
-    cluster.toml:31:11: error[HAC-E012]: `secrets.external[0].command` is \'pass show a\'; expected a list in which each item is a string in quotes
+    cluster.toml:31:11: error[HAC-E012]: `secrets.external[0].command` is "pass show a"; expected a list of the program and its arguments
     cluster.toml:30:8: error[HAC-E244]: "secret://a" is not the name of a secret
     cluster.toml:30:8: error[HAC-E244]: the built-in secret etcd.root cannot be external
     cluster.toml:33:8: error[HAC-E244]: the external secret a is declared twice

@@ -27,6 +27,8 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "hosts trust" | "node remove" | "node drain" | "node undrain" | "ssh" => &["node1"],
         "drill" | "rehearse drill" => &["kill-leader"],
         "exec" => &["true"],
+        "app deploy" | "app rollback" | "app restart" | "app logs" | "app releases" => &["shop"],
+        "app exec" | "app run" => &["shop", "true"],
         "alerts silence" | "alerts unsilence" => &["NodeDown"],
         "restore" => &["latest"],
         "import dump" | "import replicate" => &["postgresql://shop@127.0.0.1/shop"],

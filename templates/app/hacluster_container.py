@@ -100,14 +100,13 @@ def health_error(settings: Settings, address: str) -> str | None:
 
 def release_error(settings: Settings, address: str) -> str | None:
     """Like `health_error`, but follows redirects within the application. They must end, and not in a server error."""
-    from urllib.parse import urlsplit
-
     error, target = request(settings, address, settings["health"])
+    own_hosts = "|".join(map(re.escape, [address, settings["host_name"]]))
     for _ in range(MAX_REDIRECTS):
-        url = urlsplit(target)
-        if url.hostname not in (address, settings["host_name"].lower()):
+        own = re.fullmatch(rf"https?://(?:{own_hosts})(?::\d+)?(/[^#]*)?(?:#.*)?", target, re.IGNORECASE)
+        if not own:
             return error
-        error, target = request(settings, address, url._replace(scheme="", netloc="", fragment="").geturl() or "/")
+        error, target = request(settings, address, own[1] or "/")
         # A page behind a login may refuse the request.
         if error and re.search(r"error: 4\d\d", error):
             return None

@@ -177,7 +177,7 @@ fn mistakes_are_reported() {
         ("volumes = { '/a' = 'a' }", "HAC-W463"),
         ("volumes = { '/a' = './a' }", "HAC-E030"),
         ("env = { A = '${PORT}' }", "HAC-W464"),
-        ("env = { PORT = 3000 }", "HAC-W464"),
+        ("env = { PORT = 3000 }", "HAC-W466"),
         ("env = { A = '${hacluster.DATABASE_URL}' }", "HAC-E461"),
         ("env = { A = '${hacluster.PORT' }", "HAC-E030"),
         ("env.A = '''\npassword: hunter2\n'''", "HAC-E060"),

@@ -54,14 +54,11 @@ pub(super) fn rollback(ui: &Ui, globals: &Globals, args: &AppRollbackArgs) -> Re
     let (name, desired) = (app.name(), app.table.text("image"));
     let releases =
         History::read(ui, &workspace, std::slice::from_ref(&app))?.pop().unwrap_or_default().releases();
-    // An image that could not be pulled or built has no release, so the running image is the previous one.
-    let running = releases.iter().rfind(|release| release.ok).map(|release| &*release.image);
-    let is_unreleased = releases.last().is_some_and(|latest| latest.image != desired);
-    let image = if is_unreleased { running } else { previous_image(&releases) }.ok_or_else(|| {
+    let image = previous_image(&releases, desired).ok_or_else(|| {
         Failure::new(Reason::Usage, format!("{name} has no earlier release"))
             .hint(format!("name a version with `hacluster app deploy {name} VERSION`"))
     })?;
-    if is_unreleased {
+    if releases.iter().rfind(|release| release.ok).is_some_and(|running| running.image == image) {
         ui.note(&format!("{desired} was not released, so this returns to the running image. Repeat the command for the one before."));
     }
     let options = ApplyArgs {

@@ -87,7 +87,7 @@ pub(crate) fn port_variable(inventory: &Inventory) -> Vec<Problem> {
         let (value, port) = (&app.values["env"]["PORT"], app.port("port")?);
         let written = value.as_u64().or_else(|| value.as_str()?.parse().ok())?;
         let message = format!("PORT is {written}, but requests are sent to the port {port}");
-        let problem = inventory.problem("HAC-W464", &app.path_of("env.PORT"), message).warning();
+        let problem = inventory.problem("HAC-W466", &app.path_of("env.PORT"), message).warning();
         (written != u64::from(port) && app.values["worker"] != true)
             .then(|| problem.help(format!("set port = {written}, which also sets PORT")))
     };
@@ -112,10 +112,8 @@ pub(crate) fn database(inventory: &Inventory) -> Vec<Problem> {
                     .help("add [[postgres.database]] with that name and an owner")
             });
         };
-        let owner = postgres.user.iter().find(|user| user.name == database.owner);
         let has_own_url = ["env", "secrets"].iter().any(|key| !app.values[key]["DATABASE_URL"].is_null());
-        let can_log_in = owner.map_or(*database.owner != *"postgres", |owner| owner.login);
-        (!can_log_in && !has_own_url).then(|| {
+        (*database.owner == *"postgres" && !has_own_url).then(|| {
             let message = format!(
                 "the application gets no working login, because the owner of {name} is {}",
                 database.owner

@@ -37,10 +37,9 @@ pub(crate) fn from_journals(runs: &[PastRun], name: &str) -> Vec<Release> {
     merge([runs.iter().filter_map(release).collect()])
 }
 
-/// Returns the image that was released before the latest attempt, whether that attempt succeeded or not.
-pub(crate) fn previous_image(releases: &[Release]) -> Option<&str> {
-    let latest = &releases.last()?.image;
-    releases.iter().rfind(|release| release.ok && release.image != *latest).map(|release| &*release.image)
+/// Returns the latest successful release of another image than `desired`. If `desired` failed, that one is running.
+pub(crate) fn previous_image<'r>(releases: &'r [Release], desired: &str) -> Option<&'r str> {
+    releases.iter().rfind(|release| release.ok && release.image != desired).map(|release| &*release.image)
 }
 
 #[cfg(test)]
@@ -55,12 +54,14 @@ mod tests {
             seconds: is_ok.then_some(1),
             ..PastRun::default()
         };
-        let previous = |tags: &[(u8, bool)]| {
+        let previous = |tags: &[(u8, bool)], desired| {
             let runs: Vec<_> = tags.iter().enumerate().map(run).collect();
-            previous_image(&from_journals(&runs, "app")).map(str::to_owned)
+            previous_image(&from_journals(&runs, "app"), desired).map(str::to_owned)
         };
-        assert_eq!(previous(&[(1, true), (2, false), (3, true), (3, true)]).unwrap(), "a:1");
-        assert_eq!(previous(&[(1, true), (2, true), (3, false)]).unwrap(), "a:2");
-        assert_eq!(previous(&[(1, true)]), None);
+        let failed = [(1, true), (2, true), (3, false)];
+        assert_eq!(previous(&[(1, true), (2, false), (3, true), (3, true)], "a:3").unwrap(), "a:1");
+        assert_eq!(previous(&failed, "a:3").unwrap(), "a:2");
+        assert_eq!(previous(&failed, "a:2").unwrap(), "a:1");
+        assert_eq!(previous(&[(1, true)], "a:1"), None);
     }
 }

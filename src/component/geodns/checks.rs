@@ -53,7 +53,7 @@ pub(crate) fn tls_version(inventory: &Inventory) -> Vec<Problem> {
         let message =
             format!("Route 53 cannot check {} over TLS 1.3, so the name never fails over", pool.text("name"));
         let help = "write min_tls_version = \"1.2\" in [cluster], or use check = \"tcp\" and port = 443 without `path`";
-        let problem = inventory.problem("HAC-W416", &pool.path_of("check"), message).warning().help(help);
+        let problem = inventory.problem("HAC-W423", &pool.path_of("check"), message).warning().help(help);
         problem.also(inventory.span("cluster.min_tls_version"), "requires TLS 1.3")
     };
     pools(inventory, "route53").iter().filter(|pool| pool.text("check") == "https").map(problem).collect()

@@ -108,6 +108,6 @@ fn unknown_auth_server(
     let path = app.path_of("forward_auth");
     let message = format!("`{path}` has neither a full host name nor the name of an application");
     let help =
-        "write \"http://NAME/verify\" with the `name` of an [[app]] and without a port, or a full host name";
+        "use a full host name, or the `name` of an [[app]] without a port, as in \"http://NAME/verify\"";
     (!is_app).then(|| inventory.problem(CODE, &path, message).help(help))
 }

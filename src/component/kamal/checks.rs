@@ -31,7 +31,7 @@ pub(crate) fn https_port(inventory: &Inventory) -> Vec<Problem> {
             "port {number} ({}) is also the HTTPS port of kamal-proxy on {}",
             port.service, host.name
         );
-        Some(inventory.problem("HAC-W414", &port.path, message).warning().help("use another port"))
+        Some(inventory.problem("HAC-W421", &port.path, message).warning().help("use another port"))
     });
     problem.into_iter().collect()
 }
@@ -48,7 +48,7 @@ pub(crate) fn database_owner(inventory: &Inventory) -> Vec<Problem> {
     let problem = index.map(|index| {
         let message =
             format!("Kamal's containers cannot log in to \"{name}\", because that database has no owner");
-        let problem = inventory.problem("HAC-W411", &format!("postgres.database[{index}].owner"), message);
+        let problem = inventory.problem("HAC-W422", &format!("postgres.database[{index}].owner"), message);
         let problem = problem.also(inventory.span("kamal.database"), "the client");
         problem.warning().help("set `owner` to the name of a [[postgres.user]]")
     });

@@ -83,7 +83,8 @@ pub(crate) fn behind_tunnel(inventory: &Inventory) -> Vec<Problem> {
         let message = format!(
             "the tunnel cannot forward {name}, because the certificate of the ingress lacks that name"
         );
-        let help = format!("write hostnames = [{}]", quoted_list(ingress.hostnames.iter().chain(missing)));
+        let all = ingress.hostnames.iter().map(|name| &**name).chain(missing.iter().map(|name| &***name));
+        let help = format!("write hostnames = [{}]", quoted_list(all));
         problems.push(inventory.problem(CODE, "ingress.hostnames", message).warning().help(help));
     }
     problems

@@ -56,7 +56,7 @@ impl Client<'_> {
         let closed_database = postgres.database.iter().position(|one| {
             one.instance == account.instance
                 && *one.name == *account.database
-                && one.connection_limit == Some(0)
+                && one.connection_limit.map(i64::from) == Some(0)
         });
         let (path, reason) = if !user.login {
             (user_key("login"), "`login` is false")
@@ -65,7 +65,7 @@ impl Client<'_> {
         } else if user.superuser {
             // PostgreSQL does not apply connection limits to superusers.
             return None;
-        } else if user.connection_limit == Some(0) {
+        } else if user.connection_limit.map(i64::from) == Some(0) {
             (user_key("connection_limit"), "the user's `connection_limit` is 0")
         } else {
             (

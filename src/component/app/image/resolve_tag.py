@@ -3,23 +3,20 @@
 It sends HEAD requests, which do not count towards a registry's limit of pulls.
 """
 
-import base64
 import json
 import re
-import ssl
+import subprocess
 import sys
 from pathlib import Path
-from urllib.error import HTTPError
-from urllib.parse import urlencode
-from urllib.request import HTTPSHandler, OpenerDirector, ProxyHandler, Request, build_opener
 
-TIMEOUT = 3
 MEDIA_TYPES = [
     "application/vnd.oci.image.index.v1+json",
     "application/vnd.oci.image.manifest.v1+json",
     "application/vnd.docker.distribution.manifest.list.v2+json",
     "application/vnd.docker.distribution.manifest.v2+json",
 ]
+
+Options = list[tuple[str, str]]
 
 
 def split_image(image: str) -> tuple[str, str, str]:
@@ -32,43 +29,43 @@ def split_image(image: str) -> tuple[str, str, str]:
     return "registry-1.docker.io", name if "/" in name else f"library/{name}", tag
 
 
-def authorization(opener: OpenerDirector, challenge: str, login: dict[str, str]) -> str:
-    pair = f"{login.get('username')}:{login.get('password')}"
-    basic = f"Basic {base64.b64encode(pair.encode()).decode()}"
-    if not challenge.lower().startswith("bearer"):
-        return basic
-    fields = dict(re.findall(r'(\w+)="([^"]*)"', challenge))
-    request = Request(f"{fields.pop('realm')}?{urlencode(fields)}")
-    if login and request.type == "https":
-        request.add_unredirected_header("Authorization", basic)
-    with opener.open(request, timeout=TIMEOUT) as response:
-        answer = json.load(response)
-    return f"Bearer {answer.get('token') or answer['access_token']}"
+def curl(flag: str, options: Options) -> str:
+    """Sends a request over HTTPS. The options can hold a password, so they are not arguments."""
+    config = "".join(f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in options)
+    command = ["curl", "-qsS", "--max-time", "3", "--proto", "=https", flag, "--config", "-"]
+    result = subprocess.run(command, input=config, capture_output=True, text=True)
+    if result.returncode:
+        raise ValueError(result.stderr.splitlines()[0])
+    return result.stdout
+
+
+def header(response: str, name: str) -> str:
+    found = re.search(rf"(?im)^{name}: *(.*)$", response)
+    return found[1].strip() if found else ""
 
 
 def resolve(image: str, login: dict[str, str], proxy: str | None) -> str:
     registry, repository, tag = split_image(image)
-    context = ssl.create_default_context()
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    for certificate in Path("/etc/docker/certs.d", registry).glob("*.crt"):
-        context.load_verify_locations(certificate)
-    opener = build_opener(HTTPSHandler(context=context), ProxyHandler({"https": proxy} if proxy else {}))
-    url = f"https://{registry}/v2/{repository}/manifests/{tag}"
-    request = Request(url, headers={"Accept": ", ".join(MEDIA_TYPES)}, method="HEAD")
-    try:
-        response = opener.open(request, timeout=TIMEOUT)
-    except HTTPError as error:
-        if error.code != 401:
-            raise
-        request.add_unredirected_header(
-            "Authorization", authorization(opener, error.headers["WWW-Authenticate"], login)
-        )
-        response = opener.open(request, timeout=TIMEOUT)
-    return str(response.headers["Docker-Content-Digest"])
+    common = [("cacert", str(file)) for file in Path("/etc/docker/certs.d", registry).glob("*.crt")]
+    common += [("proxy", proxy)] if proxy else []
+    user = [("user", f"{login['username']}:{login['password']}")] if login else []
+    manifest = [*common, ("url", f"https://{registry}/v2/{repository}/manifests/{tag}")]
+    manifest.append(("header", f"Accept: {', '.join(MEDIA_TYPES)}"))
+    response = curl("--head", manifest)
+    challenge = header(response, "WWW-Authenticate")
+    if challenge.lower().startswith("bearer"):
+        fields = dict(re.findall(r'(\w+)="([^"]*)"', challenge))
+        query = [("url", fields.pop("realm")), *(("data-urlencode", f"{key}={fields[key]}") for key in fields)]
+        answer = json.loads(curl("-fG", [*common, *user, *query]))
+        user = [("header", f"Authorization: Bearer {answer.get('token') or answer['access_token']}")]
+    if challenge:
+        response = curl("--head", [*manifest, *user])
+    status: str = re.findall(r"(?m)^HTTP/\S+ (.*)$", response)[-1].strip()
+    return header(response, "Docker-Content-Digest") or f"the registry returned {status}"
 
 
 if __name__ == "__main__":
     try:
         print(resolve(**json.load(sys.stdin)))
-    except (OSError, ValueError, KeyError) as failure:
+    except (OSError, ValueError, LookupError) as failure:
         print(failure)

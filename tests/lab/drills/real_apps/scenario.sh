@@ -144,13 +144,14 @@ reboot() {
     eventually hacluster status
 }
 
-# Only PostgreSQL fails, because the nodes also run the only containers of Gitea and Redis.
+# Only PostgreSQL fails, because node1 also runs the only Redis and the only worker. That worker's connection must not hang.
 failover() {
-    local primary
-    primary=$(hacluster psql -- -XAtc "select pg_read_file('/etc/hostname')" | head -n 1)
-    on "$primary" 'systemctl kill --signal=KILL patroni; systemctl stop patroni'
+    on node1 'ip address | grep -q 192.168.15.200' || hacluster switchover node1 --auto-approve
+    eventually hacluster status
+    eventually serves shop /task two
+    on node1 'systemctl kill --signal=KILL patroni; systemctl stop patroni'
     eventually serves shop / two
-    on "$primary" 'systemctl start patroni'
+    on node1 'systemctl start patroni'
     eventually hacluster status
     eventually serves shop /task two
 }
@@ -215,6 +216,31 @@ moved_tag() {
 converged() {
     is_converged
     prints 0 '' hacluster drift-check
+}
+
+milliseconds() {
+    local start=${EPOCHREALTIME/./}
+    "$@" >>benchmark.log 2>&1
+    echo $(((${EPOCHREALTIME/./} - start) / 1000))
+}
+
+save_and_load() {
+    docker build --quiet --tag lab/baseline shop
+    docker save lab/baseline | hacluster ssh node1 docker load &
+    docker save lab/baseline | hacluster ssh node2 docker load
+    wait $!
+}
+
+# Not a default phase. Times the build and delivery of a changed line to two nodes, in three alternating rounds.
+benchmark() {
+    local round own baseline
+    for round in 1 2 3; do
+        echo "# $round $RANDOM" >>shop/shop.py
+        own=$(milliseconds hacluster apply --auto-approve --no-diff --target '*/command:load * for shop')
+        echo "# $round $RANDOM" >>shop/shop.py
+        baseline=$(milliseconds save_and_load)
+        echo "hacluster: $own ms, docker save and load: $baseline ms" | tee -a results.log
+    done
 }
 
 release_under_load() { under_load '^$' release; }
