@@ -27,7 +27,6 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "hosts trust" | "node remove" | "node drain" | "node undrain" | "ssh" => &["node1"],
         "drill" | "rehearse drill" => &["kill-leader"],
         "exec" => &["true"],
-        "app deploy" | "app rollback" | "app restart" | "app logs" | "app releases" => &["shop"],
         "app exec" | "app run" => &["shop", "true"],
         "alerts silence" | "alerts unsilence" => &["NodeDown"],
         "restore" => &["latest"],
@@ -35,7 +34,8 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "k3s-snapshot restore" => &["etcd-snapshot-node1-1797857942"],
         "reinit" | "restart" | "redis promote" => &["node2"],
         "node add" => &["node9", "192.168.15.109"],
-        "import cutover" | "import abort" | "secrets get" | "secrets set" | "secrets rotate" => &["shop"],
+        "app deploy" | "app rollback" | "app restart" | "app logs" | "app releases" | "import cutover"
+        | "import abort" | "secrets get" | "secrets set" | "secrets rotate" => &["shop"],
         "data restore" | "data accept" => &["redis"],
         "man" => &["pages"],
         "completions" => &["bash"],

@@ -12,6 +12,7 @@ mod consumers;
 mod damage;
 mod fix;
 mod floods;
+mod foreign;
 mod hints;
 mod layout;
 mod one_key;

@@ -67,8 +67,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
     let options = SnapshotOptions { diff, allowed, selection };
     crate::workspace::overrides::check(&workspace)?;
-    crate::workspace::version_pins::check_locked(&workspace)?;
-    workspace.check_sources()?;
+    workspace.check_inputs()?;
     validate::warn(ui, &workspace)?;
     validate::suggest_tuning(ui, &workspace.inventory);
     let reporter = Reporter::for_read_only(ui);

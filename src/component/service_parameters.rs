@@ -1,16 +1,16 @@
 //! Checks the upstream settings that `PgBouncer`, `HAProxy`, Redis and Sentinel take from the inventory.
 //!
-//! `service_parameters.tsv` lists the known names of each table, with their types. The templates write
+//! `native_settings` lists the known names of each table, with their types. The templates write
 //! most values without quotes, so they rely on these checks.
 
 use serde_json::{Map, Value as Json};
 
 use crate::base::problem::Problem;
 use crate::component::postgres::checks::parameters::problem_at_key;
+use crate::inventory::product::native_settings::known_settings;
 use crate::inventory::suggest::nearest;
 use crate::inventory::{Catalog, Declaration, Inventory};
 
-const CATALOG: &str = include_str!("service_parameters.tsv");
 const CODE: &str = "HAC-E078";
 
 /// The tables that map a name to a value.
@@ -44,11 +44,6 @@ pub(crate) fn names_and_values(inventory: &Inventory) -> Vec<Problem> {
         }
     }
     problems
-}
-
-/// Returns the name and type of each known setting of `table`.
-fn known_settings(table: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
-    CATALOG.lines().filter_map(move |line| line.strip_prefix(table)?.strip_prefix('\t')?.split_once('\t'))
 }
 
 fn check(

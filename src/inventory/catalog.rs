@@ -185,6 +185,7 @@ fn schema(components: &[Declaration]) -> Schema {
         doc: component.title,
         required: false,
         accepts: |_| false,
+        repair: |_| None,
     };
     let root: Vec<Key> = BuiltIn::KEYS.iter().copied().chain(components.iter().map(table)).collect();
     let root: (&str, &'static [Key]) = ("", root.leak());

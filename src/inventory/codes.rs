@@ -220,6 +220,7 @@ const CODES: &[(&str, &str)] = &[
         "HAC-W419",
         "The directories of two services on a node are equal or nested. Each service sets the owner and mode of its directory, and may delete files in it.",
     ),
+    ("HAC-W401", "A name that hacluster passes on to K3s or Docker is probably misspelled."),
     ("HAC-W420", "A database has a name that PgBouncer or PgCat reserves for its admin console."),
     ("HAC-W240", "One failure domain holds half or more of the votes, so no quorum remains if it fails."),
     ("HAC-W241", "One failure domain holds both a PostgreSQL node and the only backup repository."),

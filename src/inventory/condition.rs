@@ -34,6 +34,12 @@ impl Condition {
         amount.map(u64::from).ok_or_else(|| format!("`{}` is {value}, which is not a valid amount", self.0))
     }
 
+    /// Evaluates the expression as a list of strings.
+    pub(super) fn texts(&self, tables: &Tables, it: &Json) -> Result<Vec<String>, String> {
+        let items = self.evaluate(tables, it)?.try_iter().map_err(|error| error_message(&error))?;
+        Ok(items.map(|item| item.to_string()).collect())
+    }
+
     fn evaluate(&self, tables: &Tables, it: &Json) -> Result<Value, String> {
         let expression = ENVIRONMENT.compile_expression(&self.0).map_err(|error| error_message(&error))?;
         let context = context! { it => Value::from(Serde(it)), ..tables.0.clone() };

@@ -18,7 +18,7 @@ use crate::inventory::product::dr::{is_region_file, region_files};
 
 use super::catalog::Catalog;
 use super::file::Inventory;
-use super::host_hint::suggest_host_name;
+use super::host_hint::{suggest_host_name, use_free_addresses};
 use super::legacy::Legacy;
 use super::reader::Reader;
 use super::syntax::{encoding, line_end};
@@ -277,6 +277,7 @@ fn model(
     let checked = checked.filter(|problem| !read.legacy.suppresses(problem)).collect();
     problems.extend(typed.filter(|p| !read.legacy.suppresses(p)).map(|p| suggest_host_name(p, &read)));
     problems.extend(syntax.problems.into_iter().filter(|p| !secrets.contains(&line(source, start(p)))));
+    use_free_addresses(&mut problems, &read);
     problems.extend(rule_problems(purpose, checked, &problems, &read));
     (Some(read), problems)
 }

@@ -32,7 +32,7 @@ table! {
     FirewallAllow {
         /// port to open
         port: u16;
-        /// "tcp" or "udp"
+        /// transport protocol; "tcp" by default
         protocol: Transport = Transport::Tcp;
         /// source network to allow; any by default
         from: Option<Cidr>;

@@ -1,10 +1,32 @@
-//! The hint for an IP address in a key that takes the name of a host.
+//! Hints about a rejected value that need the hosts of the inventory: their names and their addresses.
 
 use std::net::Ipv4Addr;
 
+use super::check::free::FreeAddresses;
 use super::file::Inventory;
 use crate::base::fix::Fix;
 use crate::base::problem::Problem;
+
+/// The addresses that `example::value` shows for a machine and for a VIP.
+const EXAMPLE_ADDRESSES: [Ipv4Addr; 2] = [Ipv4Addr::new(192, 168, 15, 101), Ipv4Addr::new(192, 168, 15, 200)];
+
+/// Replaces each example address in the fixes of `problems` with a free address of the inventory.
+pub(super) fn use_free_addresses(problems: &mut [Problem], inventory: &Inventory) {
+    let free = std::cell::LazyCell::new(|| FreeAddresses::new(inventory));
+    for problem in problems {
+        let (Some(fix), Some(help)) = (&mut problem.fix, &mut problem.help) else { continue };
+        let is_shown = |address: &Ipv4Addr| fix.text.ends_with(&format!("\"{address}\""));
+        let Some(example) = EXAMPLE_ADDRESSES.into_iter().find(is_shown) else { continue };
+        let (old, written) = (example.to_string(), inventory.source.text.get(fix.span.clone()));
+        if fix.is_exact || written.is_some_and(|text| text.contains(&old)) {
+            continue;
+        }
+        if let Some(address) = free.offer(&fix.span.start.to_string(), example) {
+            fix.text = fix.text.replace(&old, &address.to_string());
+            *help = help.replace(&old, &address.to_string());
+        }
+    }
+}
 
 /// If `problem` is about an address in a key that takes a host name, suggests that host's name.
 pub(super) fn suggest_host_name(mut problem: Problem, inventory: &Inventory) -> Problem {

@@ -1,7 +1,9 @@
 //! Redacts secrets that are written directly in an inventory, and provides the hint for that mistake.
 
 use super::catalog::Catalog;
+use super::foreign::rules::{self, normalize};
 use super::schema::Schema;
+use super::suggest::intended_key;
 use crate::secrets::redact::toml_text::{LiteralSecret, redact_toml};
 
 impl LiteralSecret {
@@ -23,6 +25,21 @@ impl LiteralSecret {
                 "write {} = \"secret://name\"; store the value with `hacluster secrets`",
                 self.key
             );
+        }
+        let keys = schema.keys(&self.table);
+        let intended = intended_key(&self.table, &self.key, keys);
+        if let Some(key) =
+            keys.iter().find(|key| Some(key.name) == intended && key.expects.contains("secret://"))
+        {
+            return format!(
+                "replace the line with {} = \"secret://name\"; store the value with `hacluster secrets`",
+                key.name
+            );
+        }
+        let known = rules::find(&self.table, &normalize(&self.key));
+        let removal = known.iter().find(|rule| rule.action == "remove" && !rule.is_about_values());
+        if let Some(reason) = removal.and_then(|rule| rule.note) {
+            return format!("remove the secret and its key: {reason}");
         }
         "remove the secret; hacluster generates its own, which you manage with `hacluster secrets`".to_owned()
     }

@@ -36,6 +36,7 @@ pub(crate) mod fields;
 mod file;
 pub(crate) mod firewall;
 mod follow_on;
+mod foreign;
 mod former;
 pub(crate) mod host;
 mod host_hint;

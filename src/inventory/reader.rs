@@ -16,7 +16,7 @@ use super::example;
 use super::schema::{self, Schema};
 use super::value::invalid::{Confidence, InvalidValue, toml_string};
 use super::value::mismatch::{Expected, Mismatch};
-use super::value::proposal::verified;
+use super::value::proposal::{omission, verified};
 
 /// The span of each value by its path, such as `vip.database` or `node[0].address`. The span of a table
 /// is its header.
@@ -74,6 +74,11 @@ impl Reader {
     /// Creates a reader whose problems have a fix only if the value can be corrected.
     pub(super) fn repairing(source: &Arc<Source>) -> Self {
         Self { mode: Mode::Repair, ..Self::new(source, &schema::EMPTY) }
+    }
+
+    /// Returns true if further problems are shown to the user.
+    pub(super) fn is_reporting(&self) -> bool {
+        self.mode == Mode::Report && !self.is_full()
     }
 
     pub(super) fn has_accepted_all(&self) -> bool {
@@ -150,7 +155,14 @@ impl Reader {
     ) {
         if self.begin_problem() {
             let text = self.string(value).unwrap_or_default();
-            self.reject_value(verified(invalid, &text, check, expects), value.span(), path);
+            let mut invalid = verified(invalid, &text, check, expects);
+            let guess = invalid.correction().filter(|proposal| proposal.confidence == Confidence::Guess);
+            let note = guess.and_then(|proposal| omission(&text, &proposal.text()?));
+            if let (Some(help), Some(note)) = (&mut invalid.help, note.filter(|_| invalid.code != "HAC-E017"))
+            {
+                help.push_str(&format!("; {note}"));
+            }
+            self.reject_value(invalid, value.span(), path);
         }
     }
 

@@ -1,62 +1,15 @@
 //! Suggestions for unknown keys, tables and values.
 
+use super::foreign::rules::{self, normalize};
 use super::key::{Key, join_path};
 use super::schema::Schema;
 
-/// Names that other tools use, each with hacluster's name. A dotted name is a key in a table.
-const SYNONYMS: &[(&str, &str)] = &[
-    ("ip", "address"),
-    ("ip_address", "address"),
-    ("host", "address"),
-    ("hostname", "name"),
-    ("nodes", "node"),
-    ("hosts", "node"),
-    ("servers", "node"),
-    ("postgresql", "postgres"),
-    ("pg", "postgres"),
-    ("patroni", "postgres"),
-    ("vips", "vip"),
-    ("keepalived", "vip"),
-    ("nas", "truenas"),
-    ("vrid", "vip.virtual_router_id"),
-    ("tunnel", "cloudflare"),
-    ("cloudflared", "cloudflare"),
-    ("traefik", "ingress"),
-    ("timescale", "timescaledb"),
-    ("cidr", "subnet"),
-    ("ssh_user", "ssh.user"),
-    ("private_key", "ssh.key"),
-    ("ntp", "ntp_servers"),
-    ("strict", "synchronous_mode_strict"),
-    ("priority", "failover_priority"),
-    ("environment", "env"),
-    ("cmd", "command"),
-    ("args", "command"),
-    ("cpus", "cpu_limit"),
-    ("mem_limit", "memory"),
-    ("memory_limit", "memory"),
-    ("memory", "maxmemory"),
-    ("healthcheck", "health"),
-    ("health_check", "health"),
-    ("container_port", "port"),
-    ("cron", "schedule"),
-    ("domain", "names"),
-    ("domains", "names"),
-    ("hostname", "names"),
-    ("hostnames", "names"),
-    ("domains", "hostnames"),
-    ("nodes", "hosts"),
-    ("node", "host"),
-    ("username", "user"),
-    ("user", "username"),
-    ("tz", "timezone"),
-    ("smarthost", "smtp"),
-];
+/// The maximum number of names that a hint lists.
+const MAX_LISTED: usize = 6;
 
 /// The keys and tables that hacluster no longer accepts. Each entry is the parent table, the key and advice
 /// for the user.
 const REMOVED_KEYS: &[(&str, &str, &str)] = &[
-    ("backup", "schedule", "set `full` and `differential` instead, for example full = \"Sun 02:00 UTC\""),
     ("timescaledb", "mode", "remove the line: [timescaledb] is always a separate server"),
     (
         "truenas",
@@ -89,6 +42,21 @@ pub fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&
         .map(|(_, candidate)| candidate)
 }
 
+/// Returns the hint for a reference to `word`, which is not one of the `known` names. `advice` describes how to
+/// create the missing object.
+pub(crate) fn existing_names(word: &str, known: &[&str], advice: &str) -> String {
+    if let Some(near) = nearest(word, known.iter().copied()).filter(|_| !word.is_empty()) {
+        return format!("did you mean {near:?}?");
+    }
+    let is_related =
+        |name: &str| name.len().min(word.len()) > 2 && (name.contains(word) || word.contains(name));
+    if let Some(related) = known.iter().copied().find(|name| is_related(name)) {
+        return format!("did you mean {related:?}? Otherwise, {advice}");
+    }
+    let names: Vec<String> = known.iter().take(MAX_LISTED).map(|name| format!("{name:?}")).collect();
+    if names.is_empty() { advice.to_owned() } else { format!("use {}, or {advice}", names.join(" or ")) }
+}
+
 /// Returns true if `word` is a misspelling of `key`.
 pub(super) fn is_misspelling(word: &str, key: &str) -> bool {
     nearest(word, [key].into_iter()).is_some()
@@ -100,21 +68,23 @@ pub(super) fn is_removed(table: &str, word: &str) -> bool {
 }
 
 /// Returns the key among `keys` for which `word` is a misspelling, a synonym, or the name without its unit.
-pub(super) fn intended_key<'k>(word: &str, keys: &'k [Key]) -> Option<&'k str> {
+pub(super) fn intended_key<'k>(table: &str, word: &str, keys: &'k [Key]) -> Option<&'k str> {
     let own = || keys.iter().map(|key| key.name);
+    let name = normalize(word);
     let synonym = || {
-        let mut synonyms = SYNONYMS.iter().filter(|(synonym, _)| *synonym == word);
-        synonyms.find_map(|(_, canonical)| own().find(|key| Some(*key) == canonical.rsplit('.').next()))
+        let mut renames = rules::find(table, &name).into_iter().filter(|rule| !rule.is_about_values());
+        renames.find_map(|rule| own().find(|key| *key == rule.action))
     };
     // As in `retention` for `retention_days`.
     let with_unit = || {
         let is_unit = |rest: &str| ["_days", "_mib", "_gib", "_milliseconds"].contains(&rest);
         own().find(|key| key.strip_prefix(word).is_some_and(is_unit))
     };
-    nearest(word, own()).or_else(synonym).or_else(with_unit)
+    let respelled = own().find(|key| *key == name);
+    respelled.or_else(synonym).or_else(|| nearest(word, own())).or_else(with_unit)
 }
 
-/// Returns the hint for an unknown key. Searches its own table, then the synonyms, then all tables.
+/// Returns the hint for an unknown key. Searches its own table, then all tables.
 ///
 /// `fits` returns true if a key of another table could take the unknown key's value, so that the hint can
 /// suggest moving the line there.
@@ -124,20 +94,18 @@ pub(super) fn unknown(
     word: &str,
     keys: &[Key],
     fits: impl Fn(&str, &Key) -> bool,
-) -> String {
+) -> Option<String> {
     if let Some((_, _, advice)) = REMOVED_KEYS.iter().find(|(of, key, _)| (*of, *key) == (table, word)) {
-        return (*advice).to_owned();
+        return Some((*advice).to_owned());
     }
-    if let Some(near) = intended_key(word, keys) {
-        return format!("did you mean `{}`?", styled(schema, table, near));
-    }
-    let synonym = SYNONYMS.iter().find(|(synonym, _)| *synonym == word).map(|(_, canonical)| *canonical);
-    if let Some((other, key)) = synonym.and_then(|canonical| canonical.split_once('.')) {
-        return format!("did you mean `{key}` in {}?", schema.bracketed(other));
+    if let Some(near) = intended_key(table, word, keys) {
+        return Some(format!("did you mean `{}`?", styled(schema, table, near)));
     }
     if !table.is_empty() && schema.is_table(word) {
         let header = schema.bracketed(word);
-        return format!("{header} is a separate table: write {header} on its own line, with its keys below");
+        return Some(format!(
+            "{header} is a separate table: write {header} on its own line, with its keys below"
+        ));
     }
     let other_tables: Vec<String> = schema
         .tables()
@@ -146,11 +114,21 @@ pub(super) fn unknown(
         })
         .map(|(name, _)| schema.bracketed(name))
         .collect();
-    if !other_tables.is_empty() {
-        return format!("`{word}` belongs in {}", other_tables.join(" or "));
-    }
+    (!other_tables.is_empty()).then(|| format!("`{word}` belongs in {}", other_tables.join(" or ")))
+}
+
+/// Returns the hint for a top-level table that has another name in an inventory.
+pub(super) fn table_of_other_tool(schema: &Schema, word: &str) -> Option<String> {
+    let rule = rules::find("", &normalize(word)).into_iter().find(|rule| schema.is_table(rule.action))?;
+    let note = rule.note.map_or_else(String::new, |note| format!(" {note}"));
+    Some(format!("did you mean `{}`?{note}", schema.bracketed(rule.action)))
+}
+
+/// Returns the hint for an unknown key that resembles no other key.
+pub(super) fn valid_keys(table: &str, keys: &[Key]) -> String {
     let all: Vec<&str> = keys.iter().map(|key| key.name).collect();
-    format!("valid keys: {}", all.join(", "))
+    let lead = if table.is_empty() { "valid keys" } else { "remove the key, or use a valid one" };
+    format!("{lead}: {}", all.join(", "))
 }
 
 /// Returns a key as it is written: as a header if it is a table.

@@ -123,10 +123,7 @@ impl Workspace {
         let Some(mut inventory) = inventory else { return Err(sorted_problems(problems).into()) };
         problems.extend(playbooks.iter().flat_map(|playbooks| check_names(&inventory, playbooks)));
         let store = secrets_access::secrets_store(globals, &inventory);
-        let builds = match source_access {
-            SourceAccess::Read => Build::read_all(&mut inventory, &globals.file, store.path()),
-            SourceAccess::Skip => Vec::new(),
-        };
+        let builds = Build::read_all(&mut inventory, &globals.file, store.path(), source_access);
         let access = if problems.is_empty() { secrets_access } else { SecretsAccess::Skip };
         let SecretsAtStart { secrets, external, unavailable } =
             load_secrets(&store, (&inventory, &globals.file), access)?;
@@ -141,9 +138,7 @@ impl Workspace {
         check_pins(&inventory, &resources, &mut problems);
         // `expand` has reported any error in the declarations.
         let stores = expand_stores(&playbooks, &context, &renderer).unwrap_or_default();
-        if problems.is_empty() {
-            problems.extend(store_checks::errors(&inventory, &stores));
-        }
+        check_stores(&inventory, &stores, &mut problems);
         let workspace = Self {
             graph: Graph::build(&resources, &playbooks)?,
             playbooks,
@@ -239,8 +234,9 @@ impl Workspace {
         problems
     }
 
-    /// Fails if the source of an application is needed and cannot be read.
-    pub(crate) fn check_sources(&self) -> Result<(), Problems> {
+    /// Fails if a checksum is not pinned, or if the source of an application is needed and cannot be read.
+    pub(crate) fn check_inputs(&self) -> Result<(), Problems> {
+        version_pins::check_locked(self)?;
         Problems::check(Build::problems(&self.builds)).map(drop)
     }
 
@@ -368,6 +364,13 @@ fn check_pins(inventory: &Inventory, resources: &[Resource], problems: &mut Vec<
         problems.extend(version_pins::unused_version_pins(inventory, resources));
         problems.extend(version_pins::unpinned_downloads(inventory, resources));
         problems.extend(version_pins::invalid_repositories(resources));
+    }
+}
+
+/// Reports the errors of the data stores, unless there are other problems already.
+fn check_stores(inventory: &Inventory, stores: &[Store], problems: &mut Vec<Problem>) {
+    if problems.is_empty() {
+        problems.extend(store_checks::errors(inventory, stores));
     }
 }
 

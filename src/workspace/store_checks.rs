@@ -79,7 +79,12 @@ impl Workspace {
         let names: Vec<&str> =
             stores().map(|store| &*store.name).collect::<BTreeSet<_>>().into_iter().collect();
         let message = format!("the data of {} has no backup", names.join(", "));
-        let mut tables = [&*first.playbook, first.name.split('-').next().unwrap_or_default()].into_iter();
+        // The store of a repeatable table is named `TABLE-NAME`.
+        let (kind, name) = first.name.split_once('-').unwrap_or((first.name.as_str(), ""));
+        let instances = self.inventory.enabled_tables(kind);
+        let own = instances.iter().find(|table| !name.is_empty() && table.text("name") == name);
+        let own = own.map(|table| table.path_of("name"));
+        let mut tables = own.as_deref().into_iter().chain([&*first.playbook, kind]);
         let table = tables.find(|table| self.inventory.is_written(table)).unwrap_or("cluster");
         let has_repository = self.inventory.has_built_in("backup") || self.inventory.s3.enabled.on();
         let repository = if has_repository { "" } else { " and a repository in [backup] or [s3]" };

@@ -95,13 +95,14 @@ pub(crate) fn lock_problems(workspace: &Workspace, allows_defaults: bool) -> Vec
             return None;
         }
         let written = |path: &str| workspace.inventory.written(path);
-        let version = written(&format!("{playbook}.version"));
+        let table = built_in_table_of(playbook).filter(|_| resource.location.source.is_built_in);
+        let version = table.and_then(|table| version_key(&workspace.inventory, table, &file.url));
+        let version = written(&version.unwrap_or_else(|| format!("{playbook}.version")));
         let is_pending = allows_defaults
             && version.is_none()
-            && resource.location.source.is_built_in
-            && Catalog::built_in().components().any(|component| *playbook == component.name)
+            && table.is_some()
             && !LockFile::path(&workspace.file).exists();
-        let location = version.or_else(|| written(playbook));
+        let location = version.or_else(|| written(table.unwrap_or(playbook.as_str())));
         let message = format!("{} has no pinned checksum", file.url);
         let SourceLocation { source, span } = location.as_ref().unwrap_or(&resource.location);
         let problem = Problem::error(source, "HAC-E099", span.clone(), message);
@@ -109,6 +110,22 @@ pub(crate) fn lock_problems(workspace: &Workspace, allows_defaults: bool) -> Vec
         Some(problem.help("run `hacluster pin`, which records the checksum in cluster.lock"))
     };
     workspace.resources.iter().filter_map(problem).collect()
+}
+
+/// Returns the table of a built-in playbook. A playbook such as `logs-agent` belongs to `[logs]`.
+fn built_in_table_of(playbook: &str) -> Option<&'static str> {
+    let name = playbook.split('-').next()?;
+    Catalog::built_in().components().map(|component| component.name).find(|table| *table == name)
+}
+
+/// Returns the path of a key such as `logs.alloy_version`, if the inventory sets it to the version in `url`.
+fn version_key(inventory: &Inventory, table: &str, url: &str) -> Option<String> {
+    let keys = Catalog::built_in().schema().keys(table).iter().filter(|key| key.name.ends_with("version"));
+    keys.map(|key| format!("{table}.{}", key.name)).find(|path| {
+        let version = inventory.setting(path).and_then(serde_json::Value::as_str);
+        inventory.is_written(path)
+            && version.is_some_and(|version| url.contains(version.trim_start_matches('v')))
+    })
 }
 
 #[cfg(test)]

@@ -116,9 +116,9 @@ fn resources(project: &TestProject) -> BTreeMap<String, BTreeSet<String>> {
     let normalize = |text: &str| text.replace(UNUSED, "").replace("builtin-", "");
     let describe = |resource: &Resource| {
         let templates = resource.kind.manage().templates().into_iter();
-        let rendered = templates.map(|name| resource.render(&renderer, name, &facts).unwrap());
+        let contents = templates.map(|name| resource.render(&renderer, name, &facts).unwrap());
         let mut text = format!("{}\n{}\n", resource.playbook, serde_json::to_string(&resource.kind).unwrap());
-        text.extend(rendered);
+        text.extend(contents);
         (normalize(&resource.id), normalize(&text).lines().map(str::to_owned).collect())
     };
     let all = expand(&playbook::read(&files).unwrap(), &inventory.context(), &renderer).unwrap();

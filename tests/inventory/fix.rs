@@ -1,7 +1,7 @@
 //! Turns the hint of a problem into text edits, so that tests can check whether the hint works.
 //!
 //! A problem's own fix is used if it has one. Other hints are recognized by their wording:
-//! "remove the line", "did you mean", "write", "add a line",
+//! "remove the line", "remove this line, and write", "did you mean", "write", "add a line",
 //! "belongs in" and "the next free address is". Other hints produce no edits.
 
 use std::ops::Range;
@@ -30,6 +30,10 @@ pub(super) fn edits(problem: &Problem) -> Vec<Edit> {
     }
     if help.starts_with("remove the line") {
         return vec![(line_range(text, span.start), String::new())];
+    }
+    if let Some(rest) = help.strip_prefix("remove this line, and write ") {
+        let added = write_edits(problem, text, span.clone(), rest.trim_start_matches("for example "));
+        return [(line_range(text, span.start), String::new())].into_iter().chain(added).collect();
     }
     if let Some((_, table)) = help.split_once("` belongs in [") {
         return move_line(text, span.start, table.split(']').next().unwrap_or_default());

@@ -111,11 +111,11 @@ fn messages_name_the_cause() {
     cluster.toml:2:8: error[HAC-E030]: `cluster.name` is "冷藏": character 1, `冷`, is not allowed
       allowed characters: a-z, 0-9 and -
     cluster.toml:31:1: error[HAC-E010]: unknown key `schedule` in [backup]
-      set `full` and `differential` instead, for example full = "Sun 02:00 UTC"
+      write full = "Sun 02:00"; `differential` schedules the backups in between
     cluster.toml:29:1: error[HAC-E010]: unknown key `mode` in [timescaledb]
       remove the line: [timescaledb] is always a separate server
     cluster.toml:29:1: error[HAC-E010]: unknown key `maxmemory` in [timescaledb]
-      valid keys: enabled, hosts, version, port, database, owner, password, tls_san, metrics_port, parameters
+      remove the key, or use a valid one: enabled, hosts, version, port, database, owner, password, tls_san, metrics_port, parameters
     cluster.toml:29:2: error[HAC-E010]: unknown table `postgresql`
       move its keys to [postgres] and remove this header
     cluster.toml:2:26: error[HAC-E017]: "w101" is not the code of a warning

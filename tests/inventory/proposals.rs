@@ -184,7 +184,7 @@ fn a_fix_is_the_edit_that_its_hint_shows() {
             let is_shown = if fix.text.is_empty() {
                 help.contains("remove")
             } else {
-                help.contains(fix.text.trim().trim_matches('"'))
+                fix.text.trim().lines().all(|line| help.contains(line.trim_matches('"')))
             };
             assert!(is_shown, "{}: {help}: {fix:?}", case.display());
             count += 1;

@@ -161,6 +161,13 @@ fn render_all(cluster: &Cluster) -> (BTreeSet<(String, String)>, Vec<Problem>) {
     (texts, refusals)
 }
 
+/// Kubernetes reads `$$` as `$` in the command and the variables of a container.
+fn is_expanded_by_kubernetes(name: &str, template: &str) -> bool {
+    let keys = ["app.command", "app.entrypoint", "app.migrate", "app.env", "job.command"];
+    matches!(template, "app/objects.yaml.j2" | "app/migration.yaml.j2")
+        && keys.iter().any(|key| name.starts_with(key))
+}
+
 /// Checks that all tagged test values in `texts` are unchanged. Returns the name and template of
 /// each value that was found.
 fn read_back(
@@ -177,7 +184,12 @@ fn read_back(
                 // The `xn--` form of an international host name starts with the name's ASCII characters.
                 let ascii: String = expected.chars().filter(char::is_ascii).chain(['-']).collect();
                 let expected = if value[..start].ends_with("xn--") { &ascii } else { expected };
-                if !value[start..].starts_with(expected.as_str()) {
+                let found = if is_expanded_by_kubernetes(name, template) {
+                    value[start..].replace("$$", "$")
+                } else {
+                    value[start..].to_owned()
+                };
+                if !found.starts_with(expected.as_str()) {
                     altered.insert(format!("{name} in {template} is {value:?}, not {expected:?}"));
                 }
                 arrived.insert(format!("{name} in {template}"));

@@ -34,7 +34,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &AppCommand) -> Result<Ex
             if Application::find(&workspace, &app.name)?.runtime == Runtime::Nomad {
                 let node = workspace.names_with_role("nomad").first().copied().unwrap_or_default();
                 return Err(Failure::new(Reason::Usage, "Nomad keeps the output of its containers itself")
-                    .hint(format!("run `hacluster exec --on {node} -- nomad alloc logs -job {component}`")));
+                    .hint(format!("run `nomad alloc logs -job {component}` as root on {node}")));
             }
             logs::run(ui, globals, &[component], options)
         }

@@ -43,8 +43,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         None => workspace.select_with_aliases(ui, &args.select)?,
     };
     crate::workspace::overrides::check(&workspace)?;
-    crate::workspace::version_pins::check_locked(&workspace)?;
-    workspace.check_sources()?;
+    workspace.check_inputs()?;
     validate::warn(ui, &workspace)?;
     if let Some(saved) = &saved {
         saved::check_inputs_unchanged(&workspace, saved)?;

@@ -89,15 +89,7 @@ pub(crate) async fn take_snapshot(
     sink: &dyn EventSink,
 ) -> Result<PlanSnapshot, Failure> {
     let started_at = Instant::now();
-    let mut needs = needs(&workspace.resources);
-    // Hosts without resources are probed too, because their ledgers may list orphans.
-    for name in managed_host_names(workspace) {
-        needs.entry(name.to_owned()).or_default();
-    }
-    requirements::add_needs(&workspace.hosts, &mut needs);
-    tags::add_needs(workspace, &mut needs);
-    let mut observed = connect::observe(workspace, reached, &needs, sink).await?;
-    drop(needs);
+    let mut observed = connect::observe(workspace, reached, &all_needs(workspace), sink).await?;
     connect::check_single_cluster(&observed)?;
     Box::pin(guards::check_plan(workspace, &observed)).await?;
     Problems::check(SystemCompatibility::new(workspace, &observed).errors())?;
@@ -128,6 +120,17 @@ pub(crate) async fn take_snapshot(
         add_data_losses(workspace, &mut reading, options.allowed.destroy);
     }
     Ok(reading)
+}
+
+fn all_needs(workspace: &Workspace) -> BTreeMap<String, Needs> {
+    let mut needs = needs(&workspace.resources);
+    // Hosts without resources are probed too, because their ledgers may list orphans.
+    for name in managed_host_names(workspace) {
+        needs.entry(name.to_owned()).or_default();
+    }
+    requirements::add_needs(&workspace.hosts, &mut needs);
+    tags::add_needs(workspace, &mut needs);
+    needs
 }
 
 /// Lists the data that the plan abandons or destroys, and refuses the plan unless that is allowed.

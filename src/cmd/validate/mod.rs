@@ -13,6 +13,7 @@ use crate::report::error::{Exit, Failure};
 use crate::report::problems;
 use crate::report::text::pluralize;
 use crate::report::ui::Ui;
+use crate::workspace::build::Build;
 use crate::workspace::connection::local_files;
 use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -26,14 +27,7 @@ pub(crate) struct ValidateArgs {}
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let (workspace, mut problems) = Workspace::examine(globals, SecretsAccess::Skip)?;
-    problems.extend(local_files::ssh_file_problems(&workspace));
-    problems.extend(workspace.undefined_secret_problems());
-    problems.extend(preview::template_problems(&workspace));
-    problems.extend(outputs::output_problems(&workspace));
-    problems.extend(overrides::missing_files(&workspace));
-    problems.extend(version_pins::lock_problems(&workspace, true));
-    problems.extend(crate::workspace::build::Build::problems(&workspace.builds));
-    problems.extend(workspace.warnings());
+    problems.extend(further_problems(&workspace));
     problems.retain(|problem| !workspace.inventory.acknowledges(problem));
     let warnings =
         Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &workspace.inventory))?;
@@ -66,6 +60,21 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
         describe_votes(&votes)
     ))?;
     Ok(Exit::Clean)
+}
+
+/// Returns the problems that loading the files does not find.
+fn further_problems(workspace: &Workspace) -> Vec<Problem> {
+    [
+        local_files::ssh_file_problems(workspace),
+        workspace.undefined_secret_problems(),
+        preview::template_problems(workspace),
+        outputs::output_problems(workspace),
+        overrides::missing_files(workspace),
+        version_pins::lock_problems(workspace, true),
+        Build::problems(&workspace.builds),
+        workspace.warnings(),
+    ]
+    .concat()
 }
 
 /// Prints a hint if the inventory leaves PostgreSQL untuned without choosing to.

@@ -3,6 +3,7 @@
 use crate::base::problem::Problem;
 use crate::inventory::product::app::built_in_apps;
 use crate::inventory::product::postgres::objects::PostgresInstance;
+use crate::inventory::suggest::existing_names;
 use crate::inventory::tables::DeclaredTable;
 use crate::inventory::value::variable_value::{Part, PartKind};
 use crate::inventory::{Inventory, nearest};
@@ -108,8 +109,11 @@ pub(crate) fn database(inventory: &Inventory) -> Vec<Problem> {
                 problem("this database belongs to the TimescaleDB instance, but `database` names one of the cluster".to_owned())
                     .help("remove the line, and build the URL in `env` with ${secret://NAME|url} for the password")
             } else {
-                problem("the inventory has no database with this name".to_owned())
-                    .help("add [[postgres.database]] with that name and an owner")
+                let own = postgres.database.iter().filter(|one| one.instance == PostgresInstance::Cluster);
+                let known: Vec<&str> = own.map(|one| &*one.name).collect();
+                let advice = "add [[postgres.database]] with that name and an owner";
+                problem(format!("the inventory has no database named {name:?}"))
+                    .help(existing_names(name, &known, advice))
             });
         };
         let has_own_url = ["env", "secrets"].iter().any(|key| !app.values[key]["DATABASE_URL"].is_null());

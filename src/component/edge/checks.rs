@@ -1,6 +1,6 @@
 //! Validation of the edge's routes and VIP. The proxy's files contain the accepted values unquoted.
 
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use super::options::{self, is_url_path};
 use crate::base::problem::Problem;
@@ -96,6 +96,18 @@ fn duplicate(inventory: &Inventory, earlier: &Route<'_>, route: &Route<'_>) -> O
     Some(problem.help("change `names` or `path` in one of them"))
 }
 
+/// Returns the hint for an upstream that is an HTTP URL, names a node or has no port.
+fn upstream_hint(inventory: &Inventory, upstream: &str) -> Option<String> {
+    let text = upstream.trim_start_matches("http://").trim_end_matches('/');
+    let (name, port) = text.split_once(':').map_or((text, None), |(name, port)| (name, Some(port)));
+    let node = inventory.hosts().into_iter().find(|host| host.name == name).map(|host| host.address);
+    let address: Ipv4Addr = node.or_else(|| name.parse().ok())?;
+    Some(match port {
+        Some(port) => format!("write \"{address}:{}\"", port.parse::<u16>().ok().filter(|port| *port > 0)?),
+        None => format!("write for example \"{address}:80\", with the port of the server"),
+    })
+}
+
 fn invalid_upstreams(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
     let (table, path) = (&route.table, route.table.path_of("upstreams"));
     let help = "set upstreams = [\"10.0.0.5:3000\"], or `hosts` and `port`";
@@ -106,6 +118,7 @@ fn invalid_upstreams(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
     for (index, upstream) in table.texts("upstreams").into_iter().enumerate() {
         if !upstream.parse::<SocketAddrV4>().is_ok_and(|address| address.port() > 0) {
             let message = "an upstream must be an IPv4 address and a port";
+            let help = upstream_hint(inventory, upstream).unwrap_or_else(|| help.to_owned());
             problems.push(inventory.problem(CODE, &format!("{path}[{index}]"), message).help(help));
         }
     }

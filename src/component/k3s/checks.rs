@@ -4,7 +4,32 @@ use crate::base::problem::Problem;
 use crate::inventory::check::networks::free_network;
 use crate::inventory::component::is_enabled;
 use crate::inventory::role::IN_KUBERNETES;
-use crate::inventory::{Host, Inventory};
+use crate::inventory::{Host, Inventory, nearest};
+
+/// The names that K3s lists for `--disable`.
+const PACKAGED_COMPONENTS: [&str; 6] =
+    ["coredns", "servicelb", "traefik", "local-storage", "metrics-server", "runtimes"];
+
+/// Warns about an entry of `k3s.disable` that is not a packaged component, because K3s ignores it.
+pub(crate) fn unknown_disabled_components(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (index, name) in inventory.k3s.disable.iter().enumerate().filter(|_| inventory.k3s.enabled.on()) {
+        let name: &str = name;
+        // K3s also accepts the manifest of its cloud controller, without listing it.
+        if PACKAGED_COMPONENTS.contains(&name) || name == "ccm" {
+            continue;
+        }
+        let help = match nearest(name, PACKAGED_COMPONENTS.into_iter()) {
+            Some(near) => format!("did you mean \"{near}\"?"),
+            None => format!("remove the name, or use one of: {}", PACKAGED_COMPONENTS.join(", ")),
+        };
+        let message = format!("K3s has no packaged component \"{name}\" to disable");
+        problems.push(
+            inventory.problem("HAC-W401", &format!("k3s.disable[{index}]"), message).warning().help(help),
+        );
+    }
+    problems
+}
 
 pub(crate) fn even_k3s_servers(inventory: &Inventory) -> Vec<Problem> {
     let servers = inventory.hosts().iter().filter(|host| host.has("k3s")).count();

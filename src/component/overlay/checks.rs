@@ -6,11 +6,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use data_encoding::BASE64;
 use serde_json::Value;
 
+use crate::base::fix::Fix;
 use crate::base::problem::Problem;
+use crate::component::postgres::checks::parameters::problem_at_key;
 use crate::inventory::product::overlay::{
     NO_ENDPOINT, Overlay, TAILSCALE, WIREGUARD, declared_endpoint, endpoint, parse_endpoint,
 };
-use crate::inventory::{Cidr, Host, Inventory, Node};
+use crate::inventory::{Cidr, Host, Inventory, Node, nearest};
 
 const CODE: &str = "HAC-E310";
 
@@ -108,16 +110,29 @@ fn entries<'i>(inventory: &'i Inventory, path: &str) -> impl Iterator<Item = (&'
     entries.map(|(key, value)| (key.as_str(), value.as_str().unwrap_or_default()))
 }
 
+fn unknown_endpoint_node(inventory: &Inventory, name: &str) -> Problem {
+    let path = format!("wireguard.endpoints.{name}");
+    let problem = problem_at_key(inventory, CODE, &path, name, format!("there is no node {name:?}"));
+    let nodes: Vec<&str> = inventory.node.iter().map(|node| &*node.name).collect();
+    let span = problem.location().span;
+    let is_at_key = problem.source.text.get(span.clone()) == Some(name);
+    let has_entry = |node: &str| entries(inventory, "wireguard.endpoints").any(|(key, _)| key == node);
+    match nearest(name, nodes.iter().copied().filter(|node| !has_entry(node))).filter(|_| is_at_key) {
+        Some(near) => problem.help(format!("did you mean `{near}`?")).fix(Fix::suggested(span, near)),
+        None => problem.help(format!("use the name of a node as the key: {}", nodes.join(", "))),
+    }
+}
+
 pub(crate) fn wireguard_endpoints(inventory: &Inventory) -> Vec<Problem> {
     let is_outside = |endpoint: SocketAddr| !matches!(endpoint.ip(), IpAddr::V4(own) if inventory.network.subnet.contains(own));
     let invalid = |(name, text): (&str, &str)| {
-        let message = if !inventory.node.iter().any(|node| *node.name == *name) {
-            format!("there is no node {name:?}")
-        } else if text != NO_ENDPOINT && !parse_endpoint(inventory, text).is_some_and(is_outside) {
-            format!("the endpoint of {name} is not an IP address outside the overlay")
-        } else {
+        if !inventory.node.iter().any(|node| *node.name == *name) {
+            return Some(unknown_endpoint_node(inventory, name));
+        }
+        if text == NO_ENDPOINT || parse_endpoint(inventory, text).is_some_and(is_outside) {
             return None;
-        };
+        }
+        let message = format!("the endpoint of {name} is not an IP address outside the overlay");
         let help =
             "map the name of a node to an address such as 203.0.113.7 or 203.0.113.7:51821, or to \"none\"";
         Some(inventory.problem(CODE, &format!("wireguard.endpoints.{name}"), message).help(help))

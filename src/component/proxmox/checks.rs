@@ -3,6 +3,7 @@
 use crate::base::problem::Problem;
 use crate::inventory::product::overlay::Overlay;
 use crate::inventory::product::proxmox::{Guest, hypervisors};
+use crate::inventory::suggest::existing_names;
 use crate::inventory::{Inventory, Node};
 
 const CODE: &str = "HAC-E311";
@@ -13,7 +14,9 @@ pub(crate) fn missing_hypervisors(inventory: &Inventory) -> Vec<Problem> {
     let problem = |(index, node): (usize, &Node)| {
         let message = format!("the container of {} has no Proxmox server", node.name);
         let problem = inventory.problem(CODE, &format!("node[{index}].hypervisor"), message);
-        problem.help("set the node's `hypervisor` to the name of a [[proxmox]] table")
+        let known: Vec<&str> = hypervisors(inventory).iter().map(|table| table.text("name")).collect();
+        let advice = "set the node's `hypervisor` to the name of a [[proxmox]] table";
+        problem.help(existing_names(node.hypervisor.as_deref().unwrap_or_default(), &known, advice))
     };
     inventory.node.iter().enumerate().filter(is_unplaced).map(problem).collect()
 }

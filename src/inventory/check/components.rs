@@ -8,7 +8,7 @@ use crate::inventory::Inventory;
 use crate::inventory::component::is_enabled;
 use crate::inventory::condition::Tables;
 use crate::inventory::declaration::{Declaration, Validation};
-use crate::inventory::suggest::nearest;
+use crate::inventory::suggest::{existing_names, nearest};
 
 /// The maximum length of a value that a message quotes.
 const MAX_QUOTED_LENGTH: usize = 40;
@@ -36,10 +36,11 @@ pub(crate) fn unknown_tags(inventory: &Inventory) -> Vec<Problem> {
 pub(crate) fn unmatched_selectors(inventory: &Inventory, path: &str, selectors: &[&str]) -> Vec<Problem> {
     let hosts = inventory.hosts();
     let is_unmatched = |selector: &str| !hosts.iter().any(|host| host.is_selected_by(selector));
+    let names: Vec<&str> = hosts.iter().map(|host| host.name.as_str()).collect();
     let problem = |(index, selector): (usize, &&str)| {
         inventory
             .problem("HAC-E043", &format!("{path}[{index}]"), format!("\"{selector}\" selects no node"))
-            .help("write the name of a node, or \"@\" and a role or tag that a node has")
+            .help(existing_names(selector, &names, "write \"@\" and a role or tag that a node has"))
     };
     selectors.iter().enumerate().filter(|(_, selector)| is_unmatched(selector)).map(problem).collect()
 }
@@ -109,8 +110,10 @@ pub(crate) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
         own.filter(|(_, table)| table["enabled"] == true)
             .filter_map(|(path, table)| {
                 let path = format!("{path}.{}", refusal.at);
-                match refusal.applies(if component.source.is_built_in { &built_in } else { &tables }, table) {
-                    Ok(applies) => applies.then(|| violation(inventory, &path, refusal)),
+                let context = if component.source.is_built_in { &built_in } else { &tables };
+                let hint = |applies: bool| applies.then(|| refusal.hint(context, table)).transpose();
+                match refusal.applies(context, table).and_then(hint) {
+                    Ok(hint) => hint.map(|hint| violation(inventory, &path, refusal).help(hint)),
                     Err(error) => Some(evaluation_error(component, refusal, error)),
                 }
             })
@@ -140,7 +143,7 @@ pub(crate) fn setting_constraints(inventory: &Inventory) -> Vec<Problem> {
 
 fn violation(inventory: &Inventory, path: &str, refusal: &Validation) -> Problem {
     let code = refusal.warning.unwrap_or("HAC-E098");
-    let problem = value_problem(inventory, code, path, &refusal.message).help(&refusal.help);
+    let problem = value_problem(inventory, code, path, &refusal.message);
     if refusal.warning.is_some() { problem.warning() } else { problem }
 }
 

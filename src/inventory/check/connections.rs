@@ -48,7 +48,7 @@ impl<'a> NetworkPath<'a> {
         let rule = inventory.port_rule(connection.port, "tcp")?;
         let is_server = |host: &&Host| match connection.server {
             Server::Named(name) => host.name == name && host.has(rule.on),
-            Server::WithRole(role) => host.has(role) && host.has(rule.on),
+            Server::WithRole(wanted) => host.has(wanted) && host.has(rule.on),
             Server::OwnNode => {
                 host.has(rule.on) && connection.nodes.iter().any(|node| node.name == host.name)
             }

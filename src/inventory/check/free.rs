@@ -81,21 +81,24 @@ impl<'i> FreeAddresses<'i> {
     /// Returns a hint with the first free address from `near` on, wrapping around within the subnet. After
     /// `MAX_PROBLEMS` suggestions the hint is generic, because further problems are not shown.
     pub(crate) fn hint(&self, key: &str, near: Ipv4Addr) -> String {
-        let mut offered = self.offered.borrow_mut();
-        if offered.len() >= MAX_PROBLEMS {
+        if self.offered.borrow().len() >= MAX_PROBLEMS {
             return "choose an unused address".to_owned();
         }
+        match self.offer(key, near) {
+            Some(free) => format!("the next free address is {free}"),
+            None => format!("{} has no free address left", self.inventory.lan_meant(near).subnet),
+        }
+    }
+
+    /// Reserves the first free address from `near` on for `key`.
+    pub(crate) fn offer(&self, key: &str, near: Ipv4Addr) -> Option<Ipv4Addr> {
+        let mut offered = self.offered.borrow_mut();
         let found = offered.get(key).copied().or_else(|| {
             let others: BTreeSet<Ipv4Addr> = offered.values().copied().collect();
             self.find(near, &others)
-        });
-        match found {
-            Some(free) => {
-                offered.insert(key.to_owned(), free);
-                format!("the next free address is {free}")
-            }
-            None => format!("{} has no free address left", self.inventory.lan_meant(near).subnet),
-        }
+        })?;
+        offered.insert(key.to_owned(), found);
+        Some(found)
     }
 
     fn find(&self, near: Ipv4Addr, offered: &BTreeSet<Ipv4Addr>) -> Option<Ipv4Addr> {

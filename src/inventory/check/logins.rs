@@ -132,7 +132,7 @@ impl Client<'_> {
             name => name == database,
         };
         let has_user = match rule.user.strip_prefix('+') {
-            Some(role) => self.is_member_of(role),
+            Some(group) => self.is_member_of(group),
             None => ["all", user.as_str()].contains(&&*rule.user),
         };
         rule.instance == *instance

@@ -2,9 +2,9 @@
 
 use super::components;
 use crate::base::problem::Problem;
-use crate::inventory::Inventory;
 use crate::inventory::component::{component_of, is_enabled};
 use crate::inventory::suggest::nearest;
+use crate::inventory::{Host, Inventory};
 
 pub(crate) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
@@ -28,15 +28,59 @@ pub(crate) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
         .into_iter()
         .filter(|(path, name)| inventory.is_written(path) && !hosts.iter().any(|host| host.name == *name));
     let problem = |(path, name): (String, &str)| {
-        let known = || hosts.iter().map(|host| host.name.as_str());
-        let help = nearest(name, known()).map_or_else(
-            || format!("nodes in the inventory: {}", known().take(8).collect::<Vec<_>>().join(", ")),
-            |near| format!("did you mean \"{near}\"?"),
-        );
+        let help = unknown_node_hint(&hosts, &path, name);
         let message = format!("`{path}` is \"{name}\", which is not a node in the inventory");
         inventory.problem("HAC-E043", &path, message).help(help)
     };
     unknown.map(problem).collect()
+}
+
+fn unknown_node_hint(hosts: &[Host], path: &str, name: &str) -> String {
+    let known = || hosts.iter().map(|host| host.name.as_str());
+    let is_list = path.contains(".hosts[");
+    if name == "all" && is_list {
+        return format!("write hosts = {:?}", known().collect::<Vec<_>>());
+    }
+    let selector = format!("@{name}");
+    if is_list && !path.starts_with("firewall.") && hosts.iter().any(|host| host.is_selected_by(&selector)) {
+        return format!("write {selector:?} for the nodes with this role or tag");
+    }
+    nearest(name, known()).map_or_else(
+        || format!("nodes in the inventory: {}", known().take(8).collect::<Vec<_>>().join(", ")),
+        |near| format!("did you mean \"{near}\"?"),
+    )
+}
+
+/// The names that other tools give to a role. The first entry whose component is enabled applies.
+const ROLE_SYNONYMS: &[(&[&str], &str)] = &[
+    (&["worker", "agent", "node"], "k3s_agent"),
+    (
+        &["master", "server", "control-plane", "control_plane", "controlplane", "controller", "kubernetes"],
+        "k3s",
+    ),
+    (&["worker", "app", "web"], "docker"),
+    (&["db", "database", "postgresql"], "postgres"),
+    (&["lb", "loadbalancer", "load-balancer", "proxy"], "edge"),
+    (&["prometheus"], "monitoring"),
+];
+
+fn unknown_role_hint(inventory: &Inventory, change: &str) -> String {
+    let (sign, role) = change.strip_prefix('-').map_or(("", change), |role| ("-", role));
+    let all = || inventory.catalog.roles();
+    let mut synonyms = ROLE_SYNONYMS.iter().filter(|(words, _)| words.contains(&role)).map(|(_, role)| *role);
+    let is_foreign = synonyms.clone().next().is_some();
+    let misspelled = || nearest(role, all()).filter(|_| !is_foreign);
+    match synonyms.find(|role| is_enabled(inventory, role)).or_else(misspelled) {
+        Some(near) => format!("did you mean \"{sign}{near}\"?"),
+        None if ["primary", "master", "leader", "replica", "standby"].contains(&role) => {
+            "remove the role: Patroni elects the primary, and prefers the highest `failover_priority`"
+                .to_owned()
+        }
+        None => {
+            let roles = all().collect::<Vec<_>>().join(", ");
+            format!("move a name of your own to `tags`; available roles: {roles}")
+        }
+    }
 }
 
 pub(crate) fn unknown_roles(inventory: &Inventory) -> Vec<Problem> {
@@ -48,12 +92,8 @@ pub(crate) fn unknown_roles(inventory: &Inventory) -> Vec<Problem> {
         for (index, change) in changes.iter().enumerate() {
             let path = format!("{host}.roles[{index}]");
             let role = change.strip_prefix('-').unwrap_or(change);
-            let all = || inventory.catalog.roles();
-            if !all().any(|known| known == role) {
-                let help = match nearest(role, all()) {
-                    Some(near) => format!("did you mean \"{near}\"?"),
-                    None => format!("available roles: {}", all().collect::<Vec<_>>().join(", ")),
-                };
+            if !inventory.catalog.roles().any(|known| known == role) {
+                let help = unknown_role_hint(inventory, change);
                 let message = format!("\"{role}\" is not a role");
                 problems.push(inventory.problem("HAC-E043", &path, message).help(help));
             } else if !change.starts_with('-') && !is_enabled(inventory, role) {

@@ -6,6 +6,7 @@ use std::net::Ipv4Addr;
 use serde::Serialize;
 use serde_json::Value as Json;
 
+use crate::inventory::key::Repair;
 use crate::inventory::reader::{Node, Reader};
 use crate::inventory::time_count::{Days, Milliseconds, Seconds};
 use crate::inventory::value::address::{AddressRange, Cidr};
@@ -14,6 +15,7 @@ use crate::inventory::value::choice::{Period, Scalar};
 use crate::inventory::value::command::Command;
 use crate::inventory::value::counts::Bytes;
 use crate::inventory::value::invalid::InvalidValue;
+use crate::inventory::value::nested::Nested;
 use crate::inventory::value::quantity::{Cpu, Quota};
 use crate::inventory::value::service_names::{data_key, record_name, registry_host, variable};
 use crate::inventory::value::text::{
@@ -24,13 +26,14 @@ use crate::inventory::value::text::{
 };
 use crate::inventory::value::variable_value::VariableValue;
 use crate::inventory::value::volume::VolumeText;
-use crate::inventory::value::{Value, accepts, tried};
+use crate::inventory::value::{Value, accepts, repair, tried};
 
 /// The parser of a TOML value, with a description of the values that it accepts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Form {
     pub(super) expects: &'static str,
     pub(super) accepts: fn(&str) -> bool,
+    pub(super) repair: Repair,
     pub(super) read: fn(Node<'_, '_>, &str, &mut Reader) -> Option<Json>,
 }
 
@@ -51,7 +54,7 @@ pub(super) struct Type {
 }
 
 pub(super) const fn form<T: Value + Serialize>() -> Form {
-    Form { expects: T::EXPECTS, accepts: accepts::<T>, read: json::<T> }
+    Form { expects: T::EXPECTS, accepts: accepts::<T>, repair: repair::<T>, read: json::<T> }
 }
 
 const fn named<T: Value + Serialize>(name: &'static str) -> Type {
@@ -74,6 +77,7 @@ pub(super) const TYPES: &[Type] = &[
     named::<Word>("identifier"),
     named::<Scalar>("value"),
     named::<BTreeMap<String, Scalar>>("table"),
+    named::<Nested>("json"),
     named::<Name>("name"),
     named::<Name>("host"),
     named::<HostOrTag>("selector"),

@@ -99,6 +99,8 @@ pub(super) struct RawValidation {
     pub(super) when: Text,
     pub(super) message: String,
     pub(super) help: String,
+    /// An expression for the values that the hint offers.
+    pub(super) suggest: Option<Text>,
     pub(super) at: Option<Text>,
     #[serde(default)]
     pub(super) warning: bool,

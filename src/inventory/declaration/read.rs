@@ -238,23 +238,25 @@ impl DeclarationParser<'_> {
         }
     }
 
+    /// Parses the expression in `key`.
+    fn expression(&mut self, text: &Spanned<String>, key: &str, example: &str) -> Option<Condition> {
+        let parsed = Condition::new(text.get_ref());
+        if let Err(why) = &parsed {
+            let message = format!("`{key}` is not a valid expression: {why}");
+            self.report(text.span(), message, format!("for example, write {key} = \"{example}\""));
+        }
+        parsed.ok()
+    }
+
     fn validation(&mut self, raw: Spanned<RawValidation>, settings: &[Setting]) -> Option<Validation> {
         let raw = raw.into_inner();
         let names = || settings.iter().map(|setting| setting.key.name);
         if let Some(at) = raw.at.as_ref().filter(|at| !names().any(|name| name == at.get_ref())) {
             self.report_unknown(at, "setting", names());
         }
-        let when = match Condition::new(raw.when.get_ref()) {
-            Ok(when) => when,
-            Err(why) => {
-                self.report(
-                    raw.when.span(),
-                    format!("`when` is not a valid expression: {why}"),
-                    "for example, write when = \"hosts|length > 3\"",
-                );
-                return None;
-            }
-        };
+        let when = self.expression(&raw.when, "when", "hosts|length > 3")?;
+        let example = "hosts|map(attribute='name')";
+        let suggest = raw.suggest.as_ref().and_then(|text| self.expression(text, "suggest", example));
         self.check_code(raw.code.as_ref(), raw.warning);
         let at = raw.at.map_or_else(|| HOSTS.to_owned(), Spanned::into_inner);
         Some(Validation {
@@ -262,6 +264,7 @@ impl DeclarationParser<'_> {
             location: raw.when.span(),
             message: raw.message,
             help: raw.help,
+            suggest,
             at,
             warning: raw.warning.then(|| raw.code.map_or("HAC-W098", |code| leak(code.get_ref()))),
         })

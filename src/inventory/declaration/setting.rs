@@ -44,7 +44,14 @@ impl Setting {
     }
 
     fn implicit(name: &'static str, doc: &'static str, form: Form, default: Json) -> Self {
-        let key = Key { name, expects: form.expects, doc, required: false, accepts: form.accepts };
+        let key = Key {
+            name,
+            expects: form.expects,
+            doc,
+            required: false,
+            accepts: form.accepts,
+            repair: form.repair,
+        };
         Self {
             key,
             kind: "",

@@ -46,6 +46,7 @@ impl DeclarationParser<'_> {
             doc: leak(&constraints.document(&raw.doc)),
             required,
             accepts: form.accepts,
+            repair: form.repair,
         };
         let (key_check, role) = (self.key_check(&raw), self.role(&raw, repeatable));
         Some(Setting {

@@ -17,6 +17,7 @@ pub mod etcd;
 pub mod ingress;
 pub mod k3s;
 pub mod metallb;
+pub(crate) mod native_settings;
 pub(crate) mod overlay;
 pub mod postgres;
 pub(crate) mod proxmox;

@@ -4,7 +4,7 @@ use toml::de::DeValue;
 
 use super::invalid::Confidence::{self, Exact, Example, Guess};
 use super::invalid::{InvalidValue, toml_string};
-use super::size::parse_bytes;
+use super::size::in_unit_of_key;
 use crate::inventory::example::{self, first_quoted_value};
 use crate::inventory::key::without_indices;
 use crate::inventory::schema::Schema;
@@ -141,15 +141,27 @@ impl Mismatch<'_, '_> {
         let expects = self.expected.description;
         let mut examples =
             example::at_path(self.schema, self.path).into_iter().chain(first_quoted_value(expects));
+        let meaning = self.meaning_of_number();
         let is_required = self.schema.key_at(self.path).is_some_and(|(_, key)| key.required);
         match examples.find(|example| (self.expected.accepts)(example)) {
-            Some(example) => {
-                invalid.propose_toml(Example, example, &format!("write for example {}VALUE", self.assignment))
-            }
+            Some(example) => invalid.propose_toml(
+                Example,
+                example,
+                &format!("write for example {}VALUE{meaning}", self.assignment),
+            ),
             None if !form.is_empty() => invalid.help(format!("use the form {}{form}", self.assignment)),
-            None if is_required || self.path.ends_with(']') => invalid.help(format!("write {expects}")),
-            None => invalid.help(format!("write {expects}, or remove the line")),
+            None if is_required || self.path.ends_with(']') => {
+                invalid.help(format!("write {expects}{meaning}"))
+            }
+            None => invalid.help(format!("write {expects}{meaning}, or remove the line")),
         }
+    }
+
+    /// If text is written for a plain number, returns the description of the key, which names its unit.
+    fn meaning_of_number(&self) -> String {
+        let is_plain_number = self.value.is_str() && self.expected.description.contains("integer");
+        let key = self.schema.key_at(self.path).filter(|_| is_plain_number);
+        key.map_or_else(String::new, |(_, key)| format!(" ({})", key.summary()))
     }
 
     /// Returns the value converted to other TOML types, most likely first.
@@ -199,14 +211,9 @@ fn string_conversions(text: &str, path: &str, expects: &str) -> Vec<(String, Con
     };
     let is_bare = word.chars().all(|c| c.is_ascii_alphanumeric() || "+-_.".contains(c));
     let unquoted = boolean.map(str::to_owned).into_iter().chain(is_bare.then(|| word.clone()));
-    // A key such as `memory_mib` names its unit.
-    let unit =
-        [("_mib", 1_u64 << 20), ("_gib", 1 << 30)].into_iter().find(|(suffix, _)| path.ends_with(suffix));
-    let size = unit.zip(parse_bytes(text)).filter(|((_, unit), bytes)| bytes.is_multiple_of(*unit));
-    let size = size.map(|((_, unit), bytes)| (bytes / unit).to_string());
+    let size = in_unit_of_key(path, text).map(|size| size.to_string());
     let table = assignments_as_table([Some(text)].into_iter()).filter(|_| expects == "a table");
-    // As in "80%", "100/s" and "443/tcp".
-    let number = text.split_once(['%', '/']).map(|(number, _)| number.trim());
+    let number = text.strip_suffix('%').map(str::trim);
     let number =
         number.filter(|number| number.parse::<u32>().is_ok()).map(|number| (number.to_owned(), Guess));
     [toml_string(text)]

@@ -20,6 +20,7 @@ pub(crate) mod invalid;
 pub(crate) mod mail;
 pub(crate) mod major;
 pub(crate) mod mismatch;
+pub(crate) mod nested;
 pub(crate) mod parsers;
 pub(crate) mod path;
 pub(crate) mod proposal;
@@ -93,11 +94,12 @@ pub(crate) fn accepts<T: Value>(value: &str) -> bool {
 
 /// Returns the tests with which a hint finds a replacement of type `T`.
 pub(crate) fn expected<T: Value>() -> Expected {
-    Expected {
-        description: T::EXPECTS,
-        accepts: accepts::<T>,
-        repair: |value| repaired(value, |value, reader| drop(T::read(value, "a", reader))),
-    }
+    Expected { description: T::EXPECTS, accepts: accepts::<T>, repair: repair::<T> }
+}
+
+/// Returns `value`, in TOML syntax, with the corrections after which a key of type `T` accepts it.
+pub(crate) fn repair<T: Value>(value: &str) -> Option<(String, Confidence)> {
+    repaired(value, |value, reader| drop(T::read(value, "a", reader)))
 }
 
 /// Applies the corrections that `read` proposes for `value`, in TOML syntax, until it accepts the value.

@@ -1,6 +1,6 @@
 //! Checks the replacement that a type proposes for a string, so that a hint never leads to the next error.
 
-use super::characters::is_invisible;
+use super::characters::{is_invisible, quoted};
 use super::invalid::{Confidence, InvalidValue, Proposal, toml_string};
 use crate::inventory::syntax::letters::to_ascii;
 
@@ -24,6 +24,14 @@ pub(crate) fn verified(invalid: InvalidValue, text: &str, check: Check<'_>, expe
             _ => invalid,
         },
     }
+}
+
+/// Returns a note that names the parts of `text` around `kept`, if `kept` is only a part of it.
+pub(crate) fn omission(text: &str, kept: &str) -> Option<String> {
+    let (before, after) = text.split_once(kept).filter(|_| kept.contains(char::is_alphanumeric))?;
+    let parts = [before, after].into_iter().filter(|part| part.contains(char::is_alphanumeric));
+    let parts: Vec<String> = parts.map(|part| quoted(part.trim())).collect();
+    (!parts.is_empty()).then(|| format!("this leaves out {}", parts.join(" and ")))
 }
 
 /// Follows corrections until `check` accepts the text. Returns that text and the lowest confidence on the way.

@@ -23,6 +23,13 @@ pub(crate) fn parse_bytes(text: &str) -> Option<u64> {
     u64::try_from(digits.checked_mul(1 << (10 * power))? / scale).ok()
 }
 
+/// Converts a size to the unit that the name of a key such as `memory_mib` ends with.
+pub(crate) fn in_unit_of_key(key: &str, text: &str) -> Option<u64> {
+    let (_, unit) =
+        [("_mib", MIB), ("_gib", MIB << 10)].into_iter().find(|(suffix, _)| key.ends_with(*suffix))?;
+    parse_bytes(text).filter(|bytes| bytes.is_multiple_of(unit)).map(|bytes| bytes / unit)
+}
+
 /// Formats `bytes` in the largest of `units` that divides it. The units are those for KiB, MiB and GiB.
 pub(crate) fn format_bytes(bytes: u64, units: [&str; 3]) -> String {
     let unit = [10, 20, 30].into_iter().zip(units).rev().find(|(bits, _)| bytes.is_multiple_of(1 << bits));

@@ -44,10 +44,15 @@ pub(crate) struct Build {
 
 impl Build {
     /// Reads the source of each application, and sets `image` where the inventory does not.
-    pub(super) fn read_all(inventory: &mut Inventory, file: &Path, secrets: &Path) -> Vec<Self> {
+    pub(super) fn read_all(
+        inventory: &mut Inventory,
+        file: &Path,
+        secrets: &Path,
+        access: SourceAccess,
+    ) -> Vec<Self> {
         let mut builds: Vec<Self> = Vec::new();
         for DockerApp { table, .. } in DockerApp::standalone(inventory) {
-            if table.text("build").is_empty() {
+            if access == SourceAccess::Skip || table.text("build").is_empty() {
                 continue;
             }
             let source = locate(inventory, &table, file, secrets).and_then(|context| {

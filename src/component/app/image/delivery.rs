@@ -170,19 +170,19 @@ impl ImageDelivery {
         engine: &Engine,
     ) -> Result<StoredImage, String> {
         let Build { app, image, .. } = build;
-        let built = engine.find(image).await.ok_or_else(|| format!("the build of {app} stored no image"))?;
-        if built.architecture != architecture {
+        let stored = engine.find(image).await.ok_or_else(|| format!("the build of {app} stored no image"))?;
+        if stored.architecture != architecture {
             engine.remove(image).await?;
             return Err(format!(
                 "the image of {app} is for {}, but the node runs {architecture}; use a base image for that architecture, without --platform in FROM",
-                built.architecture
+                stored.architecture
             ));
         }
         if !self.app_nodes.contains(&(engine.location().to_owned(), image.clone())) {
             let kept: Vec<&str> = self.builds.iter().map(|build| &*build.image).collect();
             engine.prune(image, &kept).await?;
         }
-        Ok(built)
+        Ok(stored)
     }
 
     fn file(&self, name: &str) -> Result<PathBuf, String> {

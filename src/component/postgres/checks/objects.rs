@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance, PostgresUser};
-use crate::inventory::suggest::nearest;
+use crate::inventory::suggest::existing_names;
 use crate::secrets::BUILTIN_SECRETS;
 
 /// The names that a declared user may not have, each with the reason. They are SQL or `pg_hba.conf`
@@ -152,15 +152,12 @@ impl<'i> KnownNames<'i> {
         if names.iter().any(|other| other == name) {
             return None;
         }
-        let help = match nearest(name, names.iter().map(String::as_str)) {
-            Some(near) => format!("did you mean \"{near}\"?"),
-            None if *instance == PostgresInstance::Cluster => {
-                format!("add a [[postgres.{kind}]] table with name = {name:?}")
-            }
-            None => {
-                format!("add a [[postgres.{kind}]] table with name = {name:?} and instance = \"{instance}\"")
-            }
-        };
+        let mut advice = format!("add a [[postgres.{kind}]] table with name = {name:?}");
+        if *instance != PostgresInstance::Cluster {
+            advice.push_str(&format!(" and instance = \"{instance}\""));
+        }
+        let known: Vec<&str> = names.iter().map(String::as_str).collect();
+        let help = existing_names(name, &known, &advice);
         let message = format!("the {kind} \"{name}\" is not declared in the inventory");
         Some(inventory.problem("HAC-E043", path, message).help(help))
     }

@@ -30,7 +30,7 @@ table! {
         service_cidr: Cidr = network_16(10, 43);
         /// cluster DNS domain
         domain: DnsName = "cluster.local".into();
-        /// packaged K3s components to disable
+        /// packaged K3s components to disable: "coredns", "servicelb", "traefik", "local-storage", "metrics-server" or "runtimes"; `["servicelb"]` by default
         disable: Vec<Word> = vec!["servicelb".into()];
         /// additional names and addresses (SANs) for the API server certificate
         tls_san: Vec<DnsName>;
