@@ -69,10 +69,11 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
         Ok::<_, Failure>(join_all(names.iter().map(run)).await)
     });
     if has_unread_input() {
-        let other = args.app.as_ref().map_or_else(|| "ssh NODE".to_owned(), |app| format!("app exec {app}"));
-        ui.note(&format!(
-            "warning: `exec` does not pass standard input to the command; `hacluster {other}` does"
-        ));
+        let other = args
+            .app
+            .as_ref()
+            .map_or_else(|| "`hacluster ssh NODE`".to_owned(), |app| format!("`hacluster app exec {app}`"));
+        ui.note(&format!("warning: `exec` does not pass standard input to the command; {other} does"));
     }
     let mut exit = Exit::Clean;
     for (name, output) in names.iter().zip(results??) {

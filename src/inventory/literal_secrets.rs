@@ -20,6 +20,11 @@ impl LiteralSecret {
                 self.key
             );
         }
+        if self.key == "secrets" && matches!(self.table.as_str(), "app" | "compose") {
+            return "write secrets = { VARIABLE = \"secret://name\" }, and store the value with \
+                    `hacluster secrets set name`"
+                .to_owned();
+        }
         if schema.keys(&self.table).iter().any(|key| key.name == self.key && key.expects.contains("://")) {
             return format!(
                 "write {} = \"secret://name\"; store the value with `hacluster secrets`",

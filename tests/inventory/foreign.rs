@@ -23,7 +23,7 @@ fn working_hint(context: &str, line: &str) -> Result<String, String> {
     let text = format!("{}{line}\n{}", &valid[..at], &valid[at..]);
     let result = inventory::parse("cluster.toml", text.as_bytes());
     let all = problems(&result);
-    let is_relevant = |code: &str| code.starts_with("HAC-E") || code == "HAC-W401";
+    let is_relevant = |code: &str| code.starts_with("HAC-E") || ["HAC-W401", "HAC-W402"].contains(&code);
     let found: Vec<_> = all.iter().filter(|problem| is_relevant(problem.code)).collect();
     let [problem] = found[..] else {
         return Err(all.iter().map(format_problem).collect::<String>() + "not one error");

@@ -18,7 +18,7 @@ pub(crate) fn misspelled_daemon_keys(inventory: &Inventory) -> Vec<Problem> {
             return None;
         }
         let message = format!("Docker does not start with an unknown key such as `{name}`");
-        let problem = problem_at_key(inventory, "HAC-W401", &format!("docker.daemon.{name}"), name, message);
+        let problem = problem_at_key(inventory, "HAC-W402", &format!("docker.daemon.{name}"), name, message);
         let span = problem.location().span;
         let fix =
             (problem.source.text.get(span.clone()) == Some(name.as_str())).then(|| Fix::exact(span, near));

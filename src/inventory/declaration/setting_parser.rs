@@ -49,17 +49,8 @@ impl DeclarationParser<'_> {
             repair: form.repair,
         };
         let (key_check, role) = (self.key_check(&raw), self.role(&raw, repeatable));
-        Some(Setting {
-            key,
-            kind,
-            form,
-            choices,
-            default,
-            from: from.flatten(),
-            key_check,
-            role,
-            constraints,
-        })
+        let from = from.flatten();
+        Some(Setting { key, kind, form, choices, default, from, key_check, role, constraints })
     }
 
     fn constraints(

@@ -24,6 +24,7 @@ pub(super) fn reshape(key: &str, value: &Json) -> Option<Json> {
             Some(Json::String(format!("{repository}:{tag}")))
         }
         ("rate_limit", Json::String(text)) => requests_per_second(text).map(Json::from),
+        (_, Json::String(text)) if key.ends_with("_days") => months_in_days(text).map(Json::from),
         (_, Json::String(text)) => in_unit_of_key(key, text).map(Json::from),
         _ => None,
     }
@@ -69,4 +70,10 @@ fn requests_per_second(text: &str) -> Option<u64> {
         _ => return None,
     };
     Some(number.parse::<u64>().ok()?.div_ceil(seconds))
+}
+
+/// Converts a period such as `3 months`, with 30 days in a month.
+fn months_in_days(text: &str) -> Option<u64> {
+    let (number, unit) = split_number(text);
+    ["mo", "month", "months"].contains(&unit.trim()).then_some(number.parse::<u64>().ok()?.checked_mul(30)?)
 }

@@ -4,6 +4,7 @@
 //! documentation recommends.
 
 use super::characters::{at_most, is_not, only, quoted};
+use super::dns_name::ascii_name;
 use super::invalid::InvalidValue;
 use super::url::host_and_port;
 
@@ -50,6 +51,10 @@ fn check_authority(text: &str, authority: &str, what: &str, example: &str) -> Re
 
 /// Checks the name of a DNS record, which unlike a host name may contain `_` and `*`.
 pub(crate) fn record_name(text: &str) -> Result<(), InvalidValue> {
+    let ascii = ascii_name(text);
+    if !text.is_ascii() && ascii.is_ascii() {
+        return Err(is_not(text, "the ASCII form of a DNS name").correct(&ascii));
+    }
     only(text, |c| c.is_ascii_alphanumeric() || "-_.*".contains(c), "letters, digits and - _ . *")?;
     at_most(text, 254, "a DNS name")
 }

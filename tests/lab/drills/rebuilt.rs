@@ -23,7 +23,7 @@ const fn drill(name: &'static str, tier: Tier, run: fn(&mut Stage) -> Result<Str
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("rebuilt-node2", Tier::Quick, |s| rebuild_host(s, "node2", &["reset"], |_| Ok(()))),
+    drill("rebuilt-node2", Tier::Full, |s| rebuild_host(s, "node2", &["reset"], |_| Ok(()))),
     Drill {
         cases: &["F23", "F70"],
         start_state: StartState::Synchronous,

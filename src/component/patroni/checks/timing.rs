@@ -12,22 +12,29 @@ fn patroni_timings(inventory: &Inventory) -> [u32; 3] {
     [postgres.ttl, postgres.loop_wait, postgres.retry_timeout].map(|time| time.unwrap_or_default().0)
 }
 
+/// Returns the longest time that a healthy leader needs to renew its lock, in seconds.
+fn lock_renewal(inventory: &Inventory) -> u32 {
+    let [_, wait, retry] = patroni_timings(inventory);
+    wait.saturating_add(retry.saturating_mul(2))
+}
+
 pub(crate) fn patroni_minima(inventory: &Inventory) -> Vec<Problem> {
     let low =
         MINIMA.into_iter().zip(patroni_timings(inventory)).filter(|((_, minimum), value)| value < minimum);
     let problem = |((path, minimum), value): ((&str, u32), u32)| {
         let key = path.trim_start_matches("postgres.");
         let message = format!("`{path}` is {value} s; Patroni requires at least {minimum} s");
+        let enough = if key == "ttl" { minimum.max(lock_renewal(inventory)) } else { minimum };
         inventory
             .problem("HAC-E050", path, message)
-            .help(format!("write {key} = {minimum}, or remove the line to use the preset"))
+            .help(format!("write {key} = {enough}, or remove the line to use the preset"))
     };
     low.map(problem).collect()
 }
 
 pub(crate) fn patroni_ttl(inventory: &Inventory) -> Vec<Problem> {
     let [ttl, wait, retry] = patroni_timings(inventory);
-    let sum = wait.saturating_add(retry.saturating_mul(2));
+    let sum = lock_renewal(inventory);
     if sum <= ttl {
         return Vec::new();
     }

@@ -174,6 +174,7 @@ hang() {
 new_node() {
     sed -i '/^name *= "chat"/,$s/^hosts .*/build_on   = "node3"/' apps.toml
     prints 0 'from node1 to node3' apply
+    # shellcheck disable=SC2016 # the node expands it
     [[ $(for node in node1 node3; do on "$node" 'docker inspect -f "{{.Image}}" $(docker ps -qf name=app-chat)'; done | uniq | wc -l) == 1 ]]
     on node3 "docker tag \$(docker image ls -q localhost/hacluster/chat | head -n 1) lab/base:1"
     printf '%s\n' 'FROM lab/base:1' 'RUN --mount=type=tmpfs,target=/mnt echo again >/www/index.html' >chat/Dockerfile
