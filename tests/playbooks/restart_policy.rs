@@ -8,8 +8,9 @@ use hacluster::playbook::resource::Kind;
 use super::{Cluster, inventory_with_every_component};
 
 /// The services whose restart neither interrupts a client nor affects a quorum.
-const UNPROTECTED: [&str; 6] = [
+const UNPROTECTED: [&str; 7] = [
     "chrony.service",
+    "docker-vip-reset.service",
     "grafana-server.service",
     "prometheus-node-exporter.service",
     "prometheus-postgres-exporter.service",
