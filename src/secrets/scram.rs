@@ -1,9 +1,11 @@
 //! Creates and checks SCRAM-SHA-256 verifiers (RFC 5802, RFC 7677), which PostgreSQL stores instead
 //! of passwords.
 
+use std::num::NonZeroU32;
+
 use data_encoding::{BASE64, HEXLOWER};
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use pbkdf2::pbkdf2_hmac_array;
+use ring::pbkdf2;
 use sha2::{Digest as _, Sha256};
 
 use crate::secrets::secret::Secret;
@@ -39,8 +41,14 @@ pub fn hmac_hex(key: &Secret, message: &str) -> String {
     HEXLOWER.encode(&hmac(key.expose().as_bytes(), message.as_bytes()))
 }
 
+fn salted_password(password: &str, salt: &[u8], iterations: u32) -> [u8; 32] {
+    let (iterations, mut key) = (NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN), [0; 32]);
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, salt, password.as_bytes(), &mut key);
+    key
+}
+
 fn compute_verifier(password: &str, salt: &[u8], iterations: u32) -> Secret {
-    let salted: [u8; 32] = pbkdf2_hmac_array::<Sha256, 32>(password.as_bytes(), salt, iterations);
+    let salted = salted_password(password, salt, iterations);
     let stored = Sha256::digest(hmac(&salted, b"Client Key"));
     let server = hmac(&salted, b"Server Key");
     Secret::new(format!(
@@ -92,7 +100,7 @@ pub fn reproducible_verifier(password: &str, cluster: &str, user: &str) -> Secre
 /// Returns the key, in Base64, with which a client logs in against [`reproducible_verifier`].
 pub fn reproducible_client_key(password: &str, cluster: &str, user: &str) -> Secret {
     let salt = reproducible_salt(cluster, user);
-    let salted = pbkdf2_hmac_array::<Sha256, 32>(password.as_bytes(), &salt, ITERATIONS);
+    let salted = salted_password(password, &salt, ITERATIONS);
     Secret::new(BASE64.encode(&hmac(&salted, b"Client Key")))
 }
 
