@@ -158,7 +158,11 @@ impl ClusterClient {
 
     /// Returns the hosts among `hosts` that currently hold the database VIP.
     pub fn vip_holders(&self, hosts: &[&str]) -> Result<Vec<String>> {
-        let counts = self.lab.on_all(hosts, &format!("ip -o addr show | grep -cF ' {VIP}/' || :"))?;
+        let script = format!("ip -o addr show | grep -cF ' {VIP}/' || :");
+        let counts = hosts
+            .iter()
+            .map(|host| Ok(self.lab.query(host, &script)?.ok()?.stdout))
+            .collect::<Result<Vec<_>>>()?;
         Ok(hosts.iter().zip(counts).filter(|(_, n)| n.trim() != "0").map(|(h, _)| (*h).to_owned()).collect())
     }
 

@@ -2,37 +2,48 @@
 //! JSON, the shell or SQL, URL-encoded, and base64.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 
+use aho_corasick::{AhoCorasick, BuildError};
 use data_encoding::BASE64;
 
-/// The maximum length of a pattern. It is long enough to identify a value, and `contains` is fast
-/// up to this length.
+/// The maximum length of a pattern. It is long enough to identify a value.
 const MAX_PATTERN_LEN: usize = 32;
 
-/// A map from each search pattern to the name of its secret.
 #[derive(Debug, Clone, Default)]
-pub struct SecretPatterns(BTreeMap<String, String>);
+pub struct SecretPatterns {
+    /// The name of the secret of each search pattern.
+    names: BTreeMap<String, String>,
+    /// Finds all patterns in one pass. Clones share it until they get another pattern.
+    searcher: Arc<OnceLock<Result<AhoCorasick, BuildError>>>,
+}
 
 impl SecretPatterns {
     pub fn add(&mut self, name: &str, value: &str) {
-        if !self.0.contains_key(tail(value)) {
-            self.0.extend(encodings(value).into_iter().map(|form| (tail(&form).to_owned(), name.to_owned())));
+        if !self.names.contains_key(tail(value)) {
+            self.names
+                .extend(encodings(value).into_iter().map(|form| (tail(&form).to_owned(), name.to_owned())));
+            self.searcher = Arc::default();
         }
     }
 
     /// Returns the names of the secrets that occur in `text`.
     pub fn find_in(&self, text: &str) -> BTreeSet<&str> {
-        let found = self.0.iter().filter(|(form, _)| text.contains(form.as_str()));
+        let searcher = self.searcher.get_or_init(|| AhoCorasick::new(self.names.keys()));
+        if searcher.as_ref().is_ok_and(|searcher| !searcher.is_match(text)) {
+            return BTreeSet::new();
+        }
+        let found = self.names.iter().filter(|(form, _)| text.contains(form.as_str()));
         found.map(|(_, name)| name.as_str()).collect()
     }
 
     /// Returns all patterns, one per line.
     pub fn lines(&self) -> String {
-        self.0.keys().map(String::as_str).collect::<Vec<_>>().join("\n")
+        self.names.keys().map(String::as_str).collect::<Vec<_>>().join("\n")
     }
 
     pub fn count(&self) -> usize {
-        self.0.len()
+        self.names.len()
     }
 }
 

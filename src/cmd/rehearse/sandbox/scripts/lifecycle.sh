@@ -6,8 +6,10 @@ lab_ssh() {
     local host=${1#*@} user=root
     [[ $1 != *@* ]] || user=${1%%@*}
     shift
+    # The default key exchange of some OpenSSH clients takes 0.3 s of CPU time.
     inside ssh -F none -i "$KEY" -o IdentitiesOnly=yes -o BatchMode=yes -o LogLevel=ERROR \
         -o UserKnownHostsFile="$KNOWN_HOSTS" -o GlobalKnownHostsFile=none -o StrictHostKeyChecking=yes \
+        -o KexAlgorithms=^curve25519-sha256 \
         -o ControlMaster=no -o ControlPath=none -o ConnectTimeout=5 "$user@${ADDRESS[$host]}" "$@"
 }
 
