@@ -84,7 +84,7 @@ impl LockedHosts {
 
     /// Prepares all hosts for a handover from `leader`. Returns a warning for each preparation that
     /// failed.
-    pub async fn announce_handover(&self, group: GroupId, leader: &str) -> Vec<String> {
+    pub async fn announce_handover(&self, group: GroupId, leader: &str) -> Result<Vec<String>, String> {
         announce_handover(&self.connections, group, leader).await
     }
 

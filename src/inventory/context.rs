@@ -26,6 +26,7 @@ use crate::inventory::product::postgres::objects::PostgresInstance;
 use crate::inventory::product::postgres::server::Server;
 use crate::inventory::product::postgres::sizing::NodeSizing;
 use crate::inventory::product::proxmox::Guest;
+use crate::inventory::product::vip_provider::provider_vips;
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
 pub(super) fn context(tables: &Tables, hosts: &[Host]) -> Value {
@@ -102,6 +103,8 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "vote_margin": votes.margin(),
     });
     computed["restore_test_node"] = json!(restore_test_node(tables, hosts));
+    computed["provider_vips"] =
+        hosts.iter().map(|host| (host.name.clone(), to_json(&provider_vips(tables, host)))).collect();
     add_database_objects(tables, &mut computed);
     add_applications(tables, hosts, &mut computed);
     computed

@@ -45,6 +45,24 @@ impl EndpointStatus {
             && !self.loopback_only
     }
 
+    /// Returns one endpoint of each VIP whose packets do not reach its holder, although those for the holder's own
+    /// address do.
+    pub fn undelivered_vips(all: &[Self]) -> Vec<&Self> {
+        let is_lost = |endpoint: &Self| {
+            let has_no_route =
+                endpoint.error.as_deref() == Some("no route to host") && endpoint.blocked_by.is_empty();
+            endpoint.has_unexplained_timeout() || has_no_route
+        };
+        let is_undelivered = |vip: &&Self| {
+            all.iter().filter(|other| other.host == vip.host).all(|other| match other.vip {
+                None => other.name != vip.name || other.reachable == Some(true),
+                name => name != vip.vip || is_lost(other),
+            })
+        };
+        let vips = all.iter().filter(|endpoint| endpoint.vip.is_some()).filter(is_undelivered);
+        vips.map(|endpoint| (endpoint.vip, endpoint)).collect::<BTreeMap<_, _>>().into_values().collect()
+    }
+
     fn cause(&self) -> String {
         if self.loopback_only {
             "listening only on 127.0.0.1".to_owned()
@@ -83,5 +101,45 @@ impl EndpointStatus {
             format!("other nodes cannot connect to {target} on {noun} {}: {cause}", ports.join(", "))
         });
         sentences.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn endpoint(name: &'static str, vip: Option<&'static str>, error: Option<&str>) -> EndpointStatus {
+        EndpointStatus {
+            name,
+            component: name,
+            host: "n1".to_owned(),
+            address: Ipv4Addr::LOCALHOST,
+            port: 1,
+            protocol: "tcp",
+            vip,
+            reachable: Some(error.is_none()),
+            from: Vec::new(),
+            error: error.map(str::to_owned),
+            loopback_only: false,
+            blocked_by: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn vip_is_undelivered_only_if_the_network_is_the_cause() {
+        let (vip, timeout) = (Some("database"), Some("connection timed out"));
+        let count = |at_node, at_vip, pool_at_vip| {
+            let all = [
+                endpoint("postgres", None, at_node),
+                endpoint("postgres", vip, at_vip),
+                endpoint("pgbouncer", None, at_node),
+                endpoint("pgbouncer", vip, pool_at_vip),
+            ];
+            EndpointStatus::undelivered_vips(&all).len()
+        };
+        assert_eq!(count(None, timeout, Some("no route to host")), 1);
+        assert_eq!(count(None, timeout, None), 0);
+        assert_eq!(count(None, timeout, Some("connection refused")), 0);
+        assert_eq!(count(timeout, timeout, timeout), 0);
     }
 }

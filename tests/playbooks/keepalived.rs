@@ -155,3 +155,14 @@ fn only_a_settled_replica_saves_its_queries() {
         assert_eq!(status.unwrap().success(), holds_vip, "{record:?} {end} {argument:?}");
     }
 }
+
+#[test]
+fn provider_agent_passes_its_tests() {
+    let output = std::process::Command::new("unshare")
+        .args(["-rn", "sh", "-c", "ip link set lo up && python3 -B tests/playbooks/vip_moves.py"])
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .env("PYTHONPATH", "templates/python:templates/vip_provider:tests/lab/drills/vip_provider")
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}

@@ -24,6 +24,7 @@ geodns = { enabled = true, addresses = ["192.0.2.1"] }
 gdnsd = { enabled = true, hosts = ["node3"] }
 route53 = { enabled = true }
 cloudflare_dns = { enabled = true }
+vip_provider = { enabled = true, token = "secret://cloudflare_dns-api_token" }
 docker = { enabled = true }
 secrets = { external = [{ name = "outside", env = "OUTSIDE" }] }
 compose = [

@@ -2,6 +2,7 @@
 
 pub(crate) mod guests;
 mod shared_secrets;
+mod vip_delivery;
 pub(crate) mod args;
 
 use std::collections::BTreeMap;
@@ -97,8 +98,9 @@ pub(super) async fn plan_and_apply(
     let reporter = Arc::new(Reporter::new(ui));
     let reached =
         connect::connect_hosts(workspace, &snapshot::managed_host_names(workspace), &*reporter).await?;
-    let reading =
-        snapshot::take_snapshot(workspace, ui, &connect::probers_for(&reached), &options, &*reporter).await;
+    let probers = connect::probers_for(&reached);
+    let checks_vips = args.parent_command.is_none() && (saved.is_some() || options.selection.is_everything());
+    let reading = snapshot::take_snapshot(workspace, ui, &probers, &options, &*reporter).await;
     reporter.finish();
     let reading = reading?;
     if let Some(saved) = saved {
@@ -113,6 +115,9 @@ pub(super) async fn plan_and_apply(
     } else {
         let packages = Vec::from_iter(recorded_pins::unrecorded_pins(workspace, &reading));
         if packages.is_empty() || !options.selection.is_everything() {
+            if checks_vips {
+                vip_delivery::check(workspace, &probers).await?;
+            }
             return Ok(partial);
         }
         ui.print(&format!("Recording the changed version pins on the nodes: {}\n", packages.join(", ")))?;
@@ -128,6 +133,10 @@ pub(super) async fn plan_and_apply(
     source_location::annotate_failed_steps(workspace, &mut summary);
     ui.json(&run_report::json(&summary))?;
     ui.print(&run_report::text(&summary, ui.paint()))?;
+    // A step may have failed because of an unreachable VIP, so the check also follows a failed run.
+    if checks_vips && !summary.interrupted && !summary.aborted {
+        vip_delivery::check(workspace, &probers).await?;
+    }
     Ok(exit(&summary).max(partial))
 }
 

@@ -91,7 +91,11 @@ async fn send_request(
     let entry = HistoryEntry::start(ui, workspace, &request.command);
     let started = Instant::now();
     if let LeaderAction::Switchover(_) = action {
-        for remark in hosts.announce_handover(GroupId::PATRONI, &leader).await {
+        let remarks = match hosts.announce_handover(GroupId::PATRONI, &leader).await {
+            Ok(remarks) => remarks,
+            Err(why) => return entry.finish(Err(Failure::new(Reason::Unsafe, why))),
+        };
+        for remark in remarks {
             ui.print(&format!("{remark}\n"))?;
         }
     }

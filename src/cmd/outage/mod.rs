@@ -125,7 +125,8 @@ impl<'a> Outage<'a> {
         let script = handover_script(workspace, name, &health.observed, group, handover)?;
         let description = format!("{} {} to {}", group.name(), handover.operation, handover.to);
         self.report(host, "handover", &description);
-        for warning in self.hosts.announce_handover(group, name).await {
+        let warnings = self.hosts.announce_handover(group, name).await;
+        for warning in warnings.map_err(|why| Failure::new(Reason::Unsafe, why))? {
             self.ui.print_error(&format!("warning: {warning}"));
         }
         self.run_command(name, &format!("perform the {description}"), &script).await?;

@@ -2,4 +2,5 @@
 //! module reports the VIP holders in `status`.
 
 pub(crate) mod lint;
+pub(crate) mod provider;
 pub(crate) mod status;

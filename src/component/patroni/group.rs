@@ -242,6 +242,8 @@ impl Group for PatroniGroup {
     /// script exists, because playbooks install the scripts and a host may lack them.
     fn handover_hooks(&self) -> Option<HandoverHooks> {
         Some(HandoverHooks {
+            precondition: "[ ! -x /etc/hacluster/vip/agent ] || ! systemctl is-active --quiet hacluster-vip || \
+                           /etc/hacluster/vip/agent check database",
             on_leader: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover checkpoint",
             on_every_host: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover announce\n\
                        [ ! -x /usr/local/sbin/pgbouncer-pause ] || /usr/local/sbin/pgbouncer-pause",

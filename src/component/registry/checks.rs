@@ -24,9 +24,9 @@ use crate::component::service_parameters;
 use crate::inventory::Inventory;
 use crate::inventory::check::free::FreeAddresses;
 use crate::inventory::check::{
-    acknowledged, addresses, certificates, cluster, components, connections, destinations, directories,
-    external_secrets, failure_domains, firewall, jump, limits, logins, names, networks, ports, references,
-    sites, ssh_host, timing, tls, unused_keys, vip,
+    acknowledged, addresses, certificates, cluster, commands, components, connections, destinations,
+    directories, external_secrets, failure_domains, firewall, jump, limits, logins, names, networks, ports,
+    references, sites, ssh_host, timing, tls, unused_keys, vip,
 };
 use crate::inventory::memory::invalid_reservations;
 
@@ -54,6 +54,7 @@ const RULES: &[Rule] = &[
     addresses::wrong_subnet,
     addresses::in_dhcp_range,
     vip::router_id,
+    vip::unadmitted_source,
     sites::duplicate_names,
     sites::overlapping_subnets,
     sites::candidates_outside_vip_lan,
@@ -141,6 +142,7 @@ const RULES: &[Rule] = &[
     app_environment::references,
     app_environment::port_variable,
     app_environment::database,
+    commands::unsplit,
     app_environment::open_choices,
     consul::datacenters,
     app::cron_schedules,

@@ -11,13 +11,14 @@ use crate::report::faults::{FaultsReport, LossOutcome, QuorumLosses, ServicePlac
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 16] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 17] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
     dr::status::section,
     k3s::status::section,
     keepalived::status::section,
+    keepalived::provider::section,
     overlay::status::section,
     ingress::status::section,
     edge::status::section,
@@ -35,6 +36,7 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     alertmanager::status::add_needs(inventory, host, needs);
     k3s::status::add_needs(inventory, host, needs);
     ingress::status::add_needs(inventory, host, needs);
+    keepalived::provider::add_needs(inventory, host, needs);
     edge::status::add_needs(inventory, host, needs);
     app::status::add_needs(inventory, host, needs);
     nomad::status::add_needs(host, needs);

@@ -363,7 +363,7 @@ impl Worker<'_> {
         let id = format!("cluster/{word}:{from} to {to}");
         self.sink.event(Event::Note { text: format!("{word}: transferring leadership from {from} to {to}") });
         let step = BatchStep::new(id.clone(), script);
-        for text in announce_handover(&self.connections.all(), group, host).await {
+        for text in announce_handover(&self.connections.all(), group, host).await? {
             self.sink.event(Event::Note { text });
         }
         let results = self.send_batch(host, &[step]).await?;

@@ -17,6 +17,7 @@ pub(crate) mod acknowledged;
 pub(crate) mod addresses;
 pub(crate) mod certificates;
 pub(crate) mod cluster;
+pub(crate) mod commands;
 pub(crate) mod components;
 pub(crate) mod connections;
 pub(crate) mod destinations;

@@ -61,6 +61,10 @@ pub(crate) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) ->
     for (path, vip) in inventory.vip.addresses() {
         let lan = inventory.lan_meant(vip);
         let subnet = lan.subnet;
+        // A provider routes a floating address to any of its servers.
+        if path == "vip.edge" && !subnet.contains(vip) && inventory.has_built_in("vip_provider") {
+            continue;
+        }
         let reason = if !subnet.contains(vip) {
             format!("outside the subnet {subnet}, so clients cannot reach it")
         } else if vip == subnet.network() {
@@ -120,4 +124,22 @@ pub(crate) fn kubernetes_router_id(inventory: &Inventory, free: &FreeAddresses<'
     let message =
         format!("the last octet of the kubernetes VIP {vip} is 0, which is not a VRRP id (1 to 255)");
     vec![inventory.problem("HAC-E045", "vip.kubernetes", message).help(free.hint("vip.kubernetes", vip))]
+}
+
+/// Warns if the primary cannot log in through a VIP that a provider moves. Such a VIP is not a secondary address of the
+/// node's subnet, so it is also the source address of the holder's own connections to it.
+pub(crate) fn unadmitted_source(inventory: &Inventory) -> Vec<Problem> {
+    let Some(vip) = inventory.vip.database.filter(|_| inventory.has_built_in("vip_provider")) else {
+        return Vec::new();
+    };
+    let is_allowed = |address| inventory.postgres.allow.iter().any(|network| network.contains(address));
+    let has_local_clients =
+        inventory.hosts().iter().any(|host| host.has("patroni") && is_allowed(host.address));
+    if is_allowed(vip) || !has_local_clients || inventory.lan_of(vip).is_none() {
+        return Vec::new();
+    }
+    let message =
+        format!("clients on the primary connect from the VIP {vip}, which `postgres.allow` does not admit");
+    let help = format!("add \"{vip}/32\" to `postgres.allow`");
+    vec![inventory.problem("HAC-W481", "postgres.allow", message).warning().help(help)]
 }

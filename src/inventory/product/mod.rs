@@ -21,3 +21,4 @@ pub(crate) mod native_settings;
 pub(crate) mod overlay;
 pub mod postgres;
 pub(crate) mod proxmox;
+pub(crate) mod vip_provider;

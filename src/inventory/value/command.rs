@@ -58,15 +58,9 @@ impl Value for Command {
         let Some(line) = reader.string(value).filter(|line| !is_list(line)) else {
             return Vec::read(value, path, reader).map(Self);
         };
-        let (words, confidence, note) = match plain_words(&line) {
-            Some(words) => (words, Confidence::Exact, ""),
-            None => (
-                ["sh", "-c", &*line].map(str::to_owned).into(),
-                Confidence::Guess,
-                ", because the line needs a shell",
-            ),
-        };
-        let list = format!("[{}]", words.iter().map(|word| toml_string(word)).collect::<Vec<_>>().join(", "));
+        let (list, confidence) = as_list(&line);
+        let note =
+            if matches!(confidence, Confidence::Exact) { "" } else { ", because the line needs a shell" };
         let message = format!("is {}; expected a list of the program and its arguments", quoted(&line));
         let wording = format!("write {}VALUE{note}", reader.assignment(value, path));
         let invalid = InvalidValue::new("HAC-E012", message).propose_toml(confidence, list, &wording);
@@ -76,6 +70,15 @@ impl Value for Command {
     fn placeholder() -> Self {
         Self(Vec::new())
     }
+}
+
+/// Returns the TOML list that runs a command line. A list that starts a shell is only a guess.
+pub(crate) fn as_list(line: &str) -> (String, Confidence) {
+    let (words, confidence) = match plain_words(line) {
+        Some(words) => (words, Confidence::Exact),
+        None => (["sh", "-c", line].map(str::to_owned).into(), Confidence::Guess),
+    };
+    (format!("[{}]", words.iter().map(|word| toml_string(word)).collect::<Vec<_>>().join(", ")), confidence)
 }
 
 /// Splits a command line into words as a shell does. Returns `None` if a shell would do more than that.

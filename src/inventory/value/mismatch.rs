@@ -186,6 +186,9 @@ impl Mismatch<'_, '_> {
                     vec![(whole.to_owned(), Exact), quoted]
                 }
                 Some((whole, _)) if whole != "0" => vec![quoted, (whole.to_owned(), Guess)],
+                Some((_, fraction)) if self.path.contains("threshold") || self.path.ends_with("_target") => {
+                    vec![(format!("{fraction:0<2.2}").trim_start_matches('0').to_owned(), Guess), quoted]
+                }
                 _ => vec![quoted],
             },
             DeValue::Boolean(false) if expects.contains("\"off\"") => vec![(toml_string("off"), Exact)],

@@ -18,7 +18,9 @@ pub struct Handover {
 /// Optional scripts that reduce the effect of a handover on clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HandoverHooks {
-    /// The script that runs first, on the leader's host, while clients keep working. It may take
+    /// The read-only script that runs on every host before the others. Exit status 1 cancels the handover.
+    pub precondition: &'static str,
+    /// The script that runs next, on the leader's host, while clients keep working. It may take
     /// minutes.
     pub on_leader: &'static str,
     /// The script that runs on every host just before the handover. Its effects must expire on

@@ -123,6 +123,7 @@ mod unreachable;
 mod updates;
 mod url;
 mod vendor_repository;
+mod vip_provider;
 mod year;
 mod settings_rollback;
 mod invalid_inventory;
@@ -150,7 +151,8 @@ fn has_containers(drill: &Drill) -> bool {
 /// The drills that run last in each lab, because they inspect the output of all earlier drills.
 pub const LAST: &[Drill] = secret_leaks::DRILLS;
 
-const MONITORED: &[&[Drill]] = &[data_stores::MONITORED, monitoring::DRILLS, telemetry::DRILLS];
+const MONITORED: &[&[Drill]] =
+    &[data_stores::MONITORED, monitoring::DRILLS, telemetry::DRILLS, vip_provider::DRILLS];
 
 /// The first installation comes first, because the next drills can use its cluster. No other `apply` may come
 /// between it and the check for idempotence.

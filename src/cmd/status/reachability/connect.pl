@@ -1,6 +1,7 @@
 # Opens TCP connections in parallel and prints `ADDRESS:PORT RESULT` for each.
 # Arguments: the source address, the timeout in seconds, and one ADDRESS:PORT per connection.
 # The target ADDRESS:PORT/udp is a DNS server, which is open if it responds to a query.
+# The target ADDRESS:PORT/public is outside the LAN, so the kernel chooses the source address.
 #
 # A connection is reset before the last packet of its handshake is sent. The service therefore never
 # accepts it, and logs no failed TLS handshake.
@@ -21,14 +22,15 @@ sub report {
 }
 
 for my $target (@targets) {
-    my ($address, $port, $is_udp) = split m{[:/]}, $target;
+    my ($address, $port, $kind) = split m{[:/]}, $target;
+    my $is_udp = $kind eq 'udp';
     socket my $socket, AF_INET, $is_udp ? SOCK_DGRAM : SOCK_STREAM, 0 or die "cannot create a socket: $!\n";
     fcntl $socket, F_SETFL, O_NONBLOCK;
     setsockopt $socket, IPPROTO_TCP, TCP_QUICKACK, 0;
     setsockopt $socket, SOL_SOCKET, SO_LINGER, pack 'i i', 1, 0;
     # Firewalls admit a node by its inventory address. Behind NAT, the node does not have that
     # address, so the call fails and the kernel chooses the source.
-    bind $socket, pack_sockaddr_in(0, inet_aton($source));
+    bind $socket, pack_sockaddr_in(0, inet_aton($source)) if $kind ne 'public';
     if (connect($socket, pack_sockaddr_in($port, inet_aton($address))) || $! == EINPROGRESS) {
         $pending{$target} = $socket;
     } else {

@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use crate::facts::{Facts, Needs};
 use crate::inventory::Inventory;
+use crate::inventory::product::vip_provider::edge_router;
 use crate::inventory::{AllowedClients, Host, Port, PortRule, Tables, VirtualRouter, ports};
 use crate::plan::ObservedState;
 use crate::workspace::Workspace;
@@ -32,7 +33,15 @@ pub(crate) struct Endpoint<'a> {
 impl Endpoint<'_> {
     /// Returns the name of the endpoint in the arguments and the output of `connect.pl`.
     pub(crate) fn target(&self) -> String {
-        format!("{}{}", self.address, if self.port.protocol == "udp" { "/udp" } else { "" })
+        let is_floating = self.vip.is_some() && !self.host.subnet.contains(*self.address.ip());
+        let suffix = if is_floating {
+            "/public"
+        } else if self.port.protocol == "udp" {
+            "/udp"
+        } else {
+            ""
+        };
+        format!("{}{suffix}", self.address)
     }
 }
 
@@ -85,7 +94,8 @@ pub(crate) fn endpoints<'a>(workspace: &'a Workspace, observed: &ObservedState) 
     };
     let nodes: Vec<(&Host, &Facts)> =
         workspace.hosts.iter().filter_map(|host| Some((host, applied_facts(host)?))).collect();
-    let (routers, mut endpoints) = (workspace.virtual_routers(), Vec::new());
+    let (mut routers, mut endpoints) = (workspace.virtual_routers(), Vec::new());
+    routers.extend(edge_router(&workspace.inventory));
     for (index, &(host, facts)) in nodes.iter().enumerate() {
         let is_held = |router: &&VirtualRouter| {
             let holders = observed.view.addresses.get(&router.address.to_string());
@@ -161,6 +171,9 @@ fn is_admitted(tables: &Tables, rule: &PortRule, source: &Host, target: &Host) -
 /// Returns whether clients use a port through the VIP of `router`. That requires the service to run on every
 /// node that can hold the VIP.
 fn is_behind_vip(hosts: &[Host], rule: &PortRule, router: &VirtualRouter) -> bool {
+    if router.name == "edge" {
+        return rule.name == "edge-https";
+    }
     let clients = if router.name == "database" { AllowedClients::Clients } else { AllowedClients::Operators };
     let mut holders = hosts.iter().filter(|host| host.has("keepalived") && host.has(router.on));
     // Load balancers query Patroni's REST API at the address of each member.

@@ -36,8 +36,14 @@ pub(crate) async fn check(
     probers: &BTreeMap<String, Prober>,
     observed: &ObservedState,
 ) -> Vec<EndpointStatus> {
-    let endpoints = endpoints(workspace, observed);
-    let connected = probe_all(probers, &connection_needs(&endpoints), &()).await.ok;
+    connect_to(&endpoints(workspace, observed), probers).await
+}
+
+pub(crate) async fn connect_to(
+    endpoints: &[Endpoint<'_>],
+    probers: &BTreeMap<String, Prober>,
+) -> Vec<EndpointStatus> {
+    let connected = probe_all(probers, &connection_needs(endpoints), &()).await.ok;
     let results = endpoints.iter().map(|endpoint| (endpoint, connection_result(endpoint, &connected)));
     let results: Vec<_> = results.collect();
     let failed = results.iter().filter(|(_, status)| status.is_blocked());

@@ -44,7 +44,7 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-const PACKAGES: &str = "prometheus promtool prometheus-alertmanager prometheus-exporter-exporter \
+pub(super) const PACKAGES: &str = "prometheus promtool prometheus-alertmanager prometheus-exporter-exporter \
     prometheus-blackbox-exporter prometheus-redis-exporter prometheus-pgbouncer-exporter whois ntfy";
 
 /// Adds the packages of `[monitoring]` to the repository of the running hosts.
