@@ -138,6 +138,7 @@ def run(cluster, node, checks):
         root = Path(directory) / "files"
         write_files(cluster, node, root)
         copy_conda_programs(checks, root)
+        shutil.copy(HERE / "start-unit", root)
         (root / "checks").write_text(script_for(cluster, node, checks))
         command = [HERE / "sandbox", packages.system_root(checks[0].release), directory, node.address]
         result = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
