@@ -65,6 +65,12 @@ change_without_restart() {
     is_converged
 }
 
+lose_plugins() {
+    lab sh node1 mv /usr/share/grafana/data /usr/share/grafana/lost
+    prints 1 'has not loaded the Prometheus plugin' apply
+    lab sh node1 mv /usr/share/grafana/lost /usr/share/grafana/data
+}
+
 remove_grafana() {
     sed -i '/^\[grafana\]/,$d' cluster.toml
     hacluster apply --auto-approve --no-diff --allow-destroy
@@ -76,6 +82,7 @@ declare_cluster
 keep_another_grafana
 install_grafana
 change_without_restart
+lose_plugins
 panels=$(eventually python3 "$here/../../check_panels.py" node1)
 remove_grafana
 echo "$panels"

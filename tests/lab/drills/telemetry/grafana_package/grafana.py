@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A stand-in for Grafana: its configuration file, TLS, health check and admin password. It draws nothing."""
+"""A stand-in for Grafana: its configuration file, TLS, health check, plugins and admin password. It draws nothing."""
 
 import base64
 import configparser
@@ -8,6 +8,9 @@ import re
 import ssl
 import sys
 from pathlib import Path
+
+# As in Grafana 13.2, the health check succeeds even if these plugins are missing.
+PLUGINS = Path("/usr/share/grafana/data/plugins-bundled")
 
 config = configparser.ConfigParser(interpolation=None)
 config.read_string(Path(sys.argv[sys.argv.index("--config") + 1]).read_text())
@@ -23,7 +26,10 @@ database = Path(setting("paths", "data"), "grafana.db")
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         login = "Basic " + base64.b64encode(b"admin:" + database.read_bytes()).decode()
-        self.send_response(200 if self.path == "/api/health" or self.headers["Authorization"] == login else 401)
+        if self.path.startswith("/public/plugins/"):
+            self.send_response(200 if (PLUGINS / self.path.removeprefix("/public/plugins/")).exists() else 404)
+        else:
+            self.send_response(200 if self.path == "/api/health" or self.headers["Authorization"] == login else 401)
         self.send_header("Content-Length", "0")
         self.end_headers()
 

@@ -6,6 +6,7 @@ export GNUPGHOME=$PWD/gnupg
 
 build_package() {
     install -D "$package_files/grafana.py" package/usr/share/grafana/bin/grafana
+    install -D -m 0644 /dev/null package/usr/share/grafana/data/plugins-bundled/prometheus/plugin.json
     install -D "$package_files/postinst.sh" package/DEBIAN/postinst
     install -D -m 0644 -t package/usr/lib/systemd/system "$package_files/grafana-server.service"
     printf 'Package: grafana\nVersion: 1\nArchitecture: all\nDepends: python3\nMaintainer: lab\nDescription: stand-in\n' >package/DEBIAN/control
