@@ -399,6 +399,7 @@ const CODES: &[(&str, &str)] = &[
         "HAC-W342",
         "A store has no backup. Add `[data_backup]`, or set `enabled = false` in that table to accept the risk.",
     ),
+    ("HAC-W452", "The inventory has not chosen whether PgCat sends reads to a replica."),
     ("HAC-E440", "A Compose file or an environment file is invalid."),
     ("HAC-W440", "Compose will probably refuse a Compose file."),
     ("HAC-E441", "A file that a Compose project uses is missing, or cannot be sent to the nodes."),

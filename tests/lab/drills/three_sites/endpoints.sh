@@ -57,15 +57,19 @@ no_primary() {
     eventually hacluster status
 }
 
+# The stand-in does not add TLS, which PostgreSQL requires.
+save_pgcat_url() { hacluster output --show-secrets pgcat.shop.shop.url | sed s/=disable/=require/ >pgcat.url; }
+
 pgcat() {
     lab sh nas 'bash -s' <"$here/pgcat_image.sh"
     printf '[pgcat]\nimage = "example.org/pgcat:1"\n' >>cluster.toml
     apply
-    echo 'port = 6433' >>cluster.toml
+    save_pgcat_url
+    routes pgcat node2
+    printf 'port = 6433\nsplit_reads = false\n' >>cluster.toml
     apply
     is_converged
-    # The stand-in does not add TLS, which PostgreSQL requires.
-    hacluster output --show-secrets pgcat.shop.shop.url | sed s/=disable/=require/ >pgcat.url
+    save_pgcat_url
     routes pgcat node1
     switch_to node3
     eventually routes pgcat node3
