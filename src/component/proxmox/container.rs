@@ -13,6 +13,7 @@ use crate::playbook::resource::change::{self, ActualState, Change, FieldChange, 
 use crate::playbook::resource::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 
 const FUNCTIONS: &str = include_str!("container.sh");
+const RESIZE_FUNCTION: &str = include_str!("resize.sh");
 const LIST_QUERY: &str = "pct list";
 const RUNNING: &str = "running";
 
@@ -193,7 +194,7 @@ impl ResourceKind for ProxmoxContainer {
     fn apply_script(&self, change: &Change) -> Script {
         let id = quote(&self.id);
         let update = |field: &FieldChange| match (field.name.as_str(), quote(&field.to)) {
-            ("disk_gib", size) => Some(format!("pct resize {id} rootfs {size}G")),
+            ("disk_gib", size) => Some(format!("{RESIZE_FUNCTION}hac_pct_resize {id} {size}G")),
             ("memory_mib", size) => Some(format!("pct set {id} --memory {size}")),
             (option @ ("cores" | "onboot"), value) => Some(format!("pct set {id} --{option} {value}")),
             _ => None,

@@ -2,10 +2,13 @@
 # shellcheck source=common.sh
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
+set_version() { lab sh "$1" "bash -s $2" <"$here/../../proxmox/set_version.sh"; }
+
 install_hypervisors() {
     for host in node1 node2; do
         lab sh "$host" 'install /dev/stdin /usr/sbin/pct' <"$here/../../proxmox/pct"
         lab sh "$host" 'cat >install.sh && bash install.sh' <"$here/../../proxmox/install.sh"
+        set_version "$host" 6.0.10
     done
 }
 
@@ -34,6 +37,9 @@ END
 }
 
 refuse_before_any_change() {
+    set_version node2 6.0.9
+    prints 1 'requires pve-container' apply
+    set_version node2 6.0.10
     prints 4 proxmox_container hacluster --verbose plan
     lab link node2 down
     prints 1 'the hypervisor pve2 and all nodes are unreachable' apply
@@ -51,6 +57,8 @@ provision() {
 }
 
 grow_but_never_shrink() {
+    resize 'disk_gib = 4096'
+    prints 1 'instead of 4096G' apply
     resize 'cores = 3, memory_mib = 8192, disk_gib = 1024'
     apply
     for setting in 'cores: 3' 'memory: 8192' size=1T; do prints 0 "$setting" lab sh node1 pct config 101; done
