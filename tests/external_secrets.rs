@@ -45,17 +45,21 @@ fn plan_error(project: &TestProject, variables: &[(&str, &str)]) -> String {
 
 /// Starts a server that responds to one request. Returns its URL, and a thread that yields the request.
 fn mock_vault(status: u16, body: &str) -> (String, JoinHandle<String>) {
+    mock_vault_with_statuses(vec![status], body.to_owned())
+}
+
+/// Like `mock_vault`, but responds to one request with each status.
+fn mock_vault_with_statuses(statuses: Vec<u16>, body: String) -> (String, JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let response = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-    let server = thread::spawn(move || {
+    let respond = move |status: u16| -> String {
         let (mut stream, _) = listener.accept().unwrap();
         let lines = BufReader::new(&stream).lines().map(Result::unwrap);
         let request = lines.take_while(|line| !line.is_empty()).map(|line| line + "\n").collect();
-        stream.write_all(response.as_bytes()).unwrap();
+        write!(stream, "HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
         request
-    });
-    (url, server)
+    };
+    (url, thread::spawn(move || statuses.into_iter().map(respond).collect()))
 }
 
 #[test]
@@ -125,9 +129,27 @@ fn both_versions_of_the_key_value_engine_are_read() {
 }
 
 #[test]
+fn a_transient_error_of_vault_is_retried() {
+    let body = serde_json::json!({ "data": { "password": VALUE } }).to_string();
+    let (url, _) = mock_vault_with_statuses(vec![503, 200], body);
+    let output = run(&project(VAULT), &GET, &[("VAULT_ADDR", &url), ("VAULT_TOKEN", "s.1")]);
+    assert_eq!(output.out, format!("{VALUE}\n"), "{}", output.err);
+}
+
+#[test]
+fn the_client_certificate_for_vault_is_loaded() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    let variables = [("VAULT_ADDR", &*url), ("VAULT_TOKEN", "s.1"), ("VAULT_CLIENT_CERT", "missing.crt")];
+    let error = plan_error(&project(VAULT), &variables);
+    assert!(error.contains("client certificate"), "{error}");
+}
+
+#[test]
 fn vault_errors_name_their_cause() {
     let project = project(VAULT);
     let responses = [
+        (307, ""),
         (403, r#"{"errors":["permission denied"]}"#),
         (404, r#"{"errors":[]}"#),
         (503, r#"{"errors":["Vault is sealed"]}"#),
@@ -136,11 +158,12 @@ fn vault_errors_name_their_cause() {
         (200, "<html>"),
     ];
     let errors = responses.map(|(status, body)| {
-        let (url, _) = mock_vault(status, body);
+        let (url, _) = mock_vault_with_statuses(vec![status; 3], body.to_owned());
         plan_error(&project, &[("VAULT_ADDR", &url), ("VAULT_TOKEN", "s.1")]).replace(&url, "URL")
     });
     let without_token = plan_error(&project, &[("VAULT_ADDR", &mock_vault(200, "").0)]);
     insta::assert_snapshot!(errors.concat() + &plan_error(&project, &[]) + &without_token, @"
+    cannot read the secret shop: URL/v1/secret/data/shop returned HTTP 307 (a standby that does not forward requests; set VAULT_ADDR to the active server)
     cannot read the secret shop: URL/v1/secret/data/shop returned HTTP 403: permission denied (the token is invalid or expired, or its policy does not cover this path)
     cannot read the secret shop: URL/v1/secret/data/shop returned HTTP 404 (no such secret; with version 2 of the key/value engine, the path is MOUNT/data/NAME)
     cannot read the secret shop: URL/v1/secret/data/shop returned HTTP 503: Vault is sealed

@@ -14,12 +14,18 @@ use crate::secrets::secret::Secret;
 
 /// The time limit of one request in seconds.
 const REQUEST_SECONDS: u64 = 30;
+/// The statuses of a server that is electing a leader or lags behind it, and of a proxy in front of that server.
+const TRANSIENT_STATUSES: [&str; 5] = ["412", "500", "502", "503", "504"];
+const RETRIES: usize = 2;
+/// The TLS variables of the vendor's client, each with curl's option.
+const TLS_OPTIONS: [(&str, &str); 4] =
+    [("CACERT", "--cacert"), ("CAPATH", "--capath"), ("CLIENT_CERT", "--cert"), ("CLIENT_KEY", "--key")];
 
 /// Returns `field` of the secret at the API path `path`.
 pub(super) fn read_field(path: &str, field: &str) -> Result<Secret, String> {
     let address = variable("ADDR").ok_or("neither VAULT_ADDR nor BAO_ADDR is set")?;
     let url = format!("{}/v1/{path}", address.trim_end_matches('/'));
-    let response = request(&url)?;
+    let response = request_with_retries(&url)?;
     let (body, status) = response.expose().rsplit_once('\n').unwrap_or_default();
     let body: Value = serde_json::from_str(body).unwrap_or_default();
     if status != "200" {
@@ -52,6 +58,18 @@ fn token() -> Result<Secret, String> {
     Ok(Secret::new(token.expose().trim()))
 }
 
+/// Repeats a request after a transient error, and returns the last response that arrived.
+fn request_with_retries(url: &str) -> Result<Secret, String> {
+    let mut response = request(url)?;
+    for _ in 0..RETRIES {
+        if TRANSIENT_STATUSES.iter().any(|status| response.expose().ends_with(status)) {
+            std::thread::sleep(Duration::from_secs(1));
+            response = request(url).unwrap_or(response);
+        }
+    }
+    Ok(response)
+}
+
 /// Returns the body of the response, followed by a line with the HTTP status. Redirects are not followed,
 /// because they would carry the token.
 fn request(url: &str) -> Result<Secret, String> {
@@ -73,8 +91,10 @@ fn request(url: &str) -> Result<Secret, String> {
         "--url",
         url,
     ]);
-    if let Some(file) = variable("CACERT") {
-        command.args(["--cacert", &file]);
+    for (name, option) in TLS_OPTIONS {
+        if let Some(path) = variable(name) {
+            command.args([option, &path]);
+        }
     }
     let response =
         program::output_of(&mut command, headers.expose(), Duration::from_secs(REQUEST_SECONDS + 5));
@@ -87,6 +107,7 @@ fn describe_failure(status: &str, body: &Value) -> String {
     let errors: String =
         errors.map(|error| format!(": {}", error.split_whitespace().collect::<Vec<_>>().join(" "))).collect();
     let cause = match status {
+        "307" => " (a standby that does not forward requests; set VAULT_ADDR to the active server)",
         "403" => " (the token is invalid or expired, or its policy does not cover this path)",
         "404" => " (no such secret; with version 2 of the key/value engine, the path is MOUNT/data/NAME)",
         _ => "",

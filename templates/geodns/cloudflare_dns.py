@@ -11,6 +11,10 @@ from typing import Any
 
 from dns_provider import Json, Pool, PublishError, Run, has_fields, main, short_hash
 
+STARTED = time.monotonic()
+# How long a run waits for the end of a rate limit, which lasts up to five minutes.
+APPLY_SECONDS = 360
+CHECK_SECONDS = 5
 REGIONS = {
     "AF": ["NAF", "SAF"],
     "AS": ["ME", "SAS", "SEAS", "NEAS"],
@@ -21,23 +25,28 @@ REGIONS = {
 }
 
 
-def send(run: Run, method: str, path: str, body: Json | None) -> tuple[int, str]:
-    """Returns the status and body of the response. The token goes to standard input, to keep it out of `ps`."""
-    command = ["curl", "-qsS", "-m", "20", "-w", "%{http_code}", "-X", method, "-H", "@-"]
+def send(run: Run, method: str, path: str, body: Json | None) -> tuple[int, str, int]:
+    """Returns the status and body of the response, and the seconds to wait before a retry."""
+    # The token goes to standard input, to keep it out of `ps`.
+    command = ["curl", "-qsS", "-m", "20", "-w", "\n%{http_code} %header{retry-after}", "-X", method, "-H", "@-"]
     command += ["--json", json.dumps(body)] if body else []
     command += ["--url", run.settings["api_url"].rstrip("/") + path]
     header = f"Authorization: Bearer {run.settings['api_token']}"
     result = subprocess.run(command, input=header, capture_output=True, text=True, check=False)
     if result.returncode:
         raise PublishError(f"Cloudflare: {method} {path}: {result.stderr.strip()}")
-    return int(result.stdout[-3:]), result.stdout[:-3]
+    text, _, trailer = result.stdout.rpartition("\n")
+    status, _, delay = trailer.partition(" ")
+    return int(status), text, int(delay) if delay.isdecimal() else 1
 
 
 def request(run: Run, method: str, path: str, body: Json | None = None, retries: int = 2) -> Any:
-    status, text = send(run, method, path, body)
+    status, text, delay = send(run, method, path, body)
     # A POST that fails with a server error may still have created its object.
     if retries and (status == 429 or (status >= 500 and method != "POST")):
-        time.sleep(1)
+        if delay > 1 and time.monotonic() + delay > STARTED + (CHECK_SECONDS if run.is_check else APPLY_SECONDS):
+            raise PublishError(f"Cloudflare: {method} {path}: status {status}; try again in {delay} s")
+        time.sleep(delay)
         return request(run, method, path, body, retries - 1)
     try:
         response = json.loads(text)
@@ -69,8 +78,11 @@ class Collection:
         item = next((item for item in self.unused if item["description"] == fields["description"]), None)
         if item is None:
             self.run.begin_change(f"create the {self.kind} {label}")
-            return str(request(self.run, "POST", self.path, fields)["id"])
-        self.unused.remove(item)
+            # Only an update can set the regions of a pool.
+            initial = {key: value for key, value in fields.items() if key != "check_regions"}
+            item = request(self.run, "POST", self.path, initial)
+        else:
+            self.unused.remove(item)
         if not matches(item, fields):
             self.run.begin_change(f"update the {self.kind} {label}")
             request(self.run, "PUT", f"{self.path}/{item['id']}", fields)

@@ -1,4 +1,5 @@
 # A GitHub Actions workflow. Copy it to .github/workflows/cluster.yml.
+# Use it only in a private repository: a fork's pull request can change this file, and run its own code on the runner.
 name: cluster
 
 on:
@@ -23,7 +24,8 @@ jobs:
       fail-fast: ${{ github.event_name == 'push' }}
       matrix:
         cluster: [staging, production]
-    environment: ${{ matrix.cluster }}
+    # The drift check has its own environment, so that it does not wait for required reviewers.
+    environment: ${{ matrix.cluster }}${{ github.event_name == 'schedule' && '-drift' || '' }}
     concurrency: ${{ matrix.cluster }}-${{ github.event_name }}-${{ github.ref }}
     env:
       HACLUSTER_FILE: ${{ matrix.cluster }}.toml
