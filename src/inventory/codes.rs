@@ -400,6 +400,7 @@ const CODES: &[(&str, &str)] = &[
         "A store has no backup. Add `[data_backup]`, or set `enabled = false` in that table to accept the risk.",
     ),
     ("HAC-W452", "The inventory has not chosen whether PgCat sends reads to a replica."),
+    ("HAC-W453", "An application is isolated, but may reach the metadata service of a cloud provider."),
     ("HAC-E440", "A Compose file or an environment file is invalid."),
     ("HAC-W440", "Compose will probably refuse a Compose file."),
     ("HAC-E441", "A file that a Compose project uses is missing, or cannot be sent to the nodes."),

@@ -53,7 +53,7 @@ def process_options(settings: Settings) -> list[str]:
     if settings.get("init"):
         options.append("--init")
     if settings.get("isolated"):
-        options.append("--security-opt=no-new-privileges")
+        options += ["--security-opt=no-new-privileges", "--cap-drop=NET_RAW", "--cap-drop=MKNOD"]
     return options
 
 

@@ -134,6 +134,7 @@ fn each_runtime_gets_the_process_options_and_volumes() {
         "command: [\"e\"]",
         "shareProcessNamespace: true",
         "allowPrivilegeEscalation: false",
+        "drop: [NET_RAW, MKNOD]",
     ];
     for expected in fields.into_iter().chain(["\"/b\", readOnly: true", "path: \"/b\"}", "X-Forwarded-Proto"])
     {
