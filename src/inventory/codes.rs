@@ -401,6 +401,8 @@ const CODES: &[(&str, &str)] = &[
     ),
     ("HAC-W452", "The inventory has not chosen whether PgCat sends reads to a replica."),
     ("HAC-W453", "An application is isolated, but may reach the metadata service of a cloud provider."),
+    ("HAC-W454", "The inventory has not chosen whether Nomad jobs contain the applications' secrets."),
+    ("HAC-W455", "Consul clients without PostgreSQL can register its services."),
     ("HAC-E440", "A Compose file or an environment file is invalid."),
     ("HAC-W440", "Compose will probably refuse a Compose file."),
     ("HAC-E441", "A file that a Compose project uses is missing, or cannot be sent to the nodes."),

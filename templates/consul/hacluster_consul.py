@@ -41,6 +41,13 @@ POLICIES = {
         service "pg-replica" { policy = "read" }
     """,
 }
+if "postgres_token" in SETTINGS:
+    POLICIES["hacluster-postgres"] = POLICIES["hacluster-agent"]
+    POLICIES["hacluster-agent"] = """
+        node_prefix "" { policy = "write" }
+        service_prefix "" { policy = "read" }
+    """
+TOKEN_KINDS = [kind for kind in ("agent", "service", "postgres") if f"{kind}_token" in SETTINGS]
 
 # The method, path and body of a request.
 Request = tuple[str, str, Any]
@@ -71,8 +78,8 @@ def policy_changes() -> Iterator[Request]:
 
 def token_changes() -> Iterator[Request]:
     """Yields the requests that create the current tokens and revoke their predecessors."""
-    missing = {f"hacluster-{kind}": SETTINGS[f"{kind}_token"] for kind in ("agent", "service")}
-    managed = [*missing, *INITIAL_TOKEN_DESCRIPTIONS]
+    missing = {f"hacluster-{kind}": SETTINGS[f"{kind}_token"] for kind in TOKEN_KINDS}
+    managed = [*missing, "hacluster-postgres", *INITIAL_TOKEN_DESCRIPTIONS]
     for token in call("GET", "acl/tokens"):
         path, name, policies = f"acl/token/{token['AccessorID']}", token["Description"], policy_names(token)
         if token["AccessorID"] == ANONYMOUS_ACCESSOR and "hacluster-anonymous" not in policies:
@@ -108,8 +115,8 @@ def apply_acl() -> None:
 
 def check_federation() -> None:
     """Checks that the tokens of the primary datacenter have been replicated to this one."""
-    for token in ("management_token", "agent_token", "service_token"):
-        call("GET", "acl/token/self", token=token)
+    for kind in ("management", *TOKEN_KINDS):
+        call("GET", "acl/token/self", token=f"{kind}_token")
 
 
 def check_key() -> None:

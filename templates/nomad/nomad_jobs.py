@@ -6,6 +6,7 @@ Each successful deployment is recorded in a Nomad variable, so every server can 
 import hashlib
 import json
 import re
+import secrets
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -17,6 +18,10 @@ from nomad_api import SETTINGS, Failure, Json, RequestError, get, put, request, 
 RECORDS = "hacluster/jobs/"
 # The fields that differ between a version of a job and a rollback to that version.
 VOLATILE_FIELD = re.compile(r".*Index|Status.*|Version.*|Stable|SubmitTime|NomadTokenID")
+# A job's tasks may read the variable with this prefix and the job's name.
+VALUES = "nomad/jobs/"
+ITEM_PREFIX = "hacluster_"
+ENCODED_VALUE = re.compile(r'"([A-Za-z0-9+/=]+)"(?= \| base64Decode)')
 CONFIDENTIAL_FIELD = re.compile(r"Env\[.*|EmbeddedTmpl|auth\[.*")
 
 
@@ -89,6 +94,44 @@ def parse(name: str, text: str) -> Json:
     return job
 
 
+def stored_values(name: str) -> Json:
+    return dict((get(f"var/{VALUES}{name}") or {}).get("Items", {}))
+
+
+def hide_values(job: Json) -> Json:
+    """Replaces the values in templates with `HideValues` by references, and returns the items of the job's variable.
+
+    An item never changes, so a new value makes a new version of the job, and a rollback gets the old value.
+    """
+    items = stored_values(job["ID"])
+
+    def reference(match: re.Match[str]) -> str:
+        known = (key for key, value in items.items() if value == match[1] and key.startswith(ITEM_PREFIX))
+        key = next(known, ITEM_PREFIX + secrets.token_hex(8))
+        items[key] = match[1]
+        return f'(nomadVar "{VALUES}{job["ID"]}").{key}.Value'
+
+    for group in job.get("TaskGroups") or []:
+        for template in (one for task in group.get("Tasks") or [] for one in task.get("Templates") or []):
+            if template.pop("HideValues", False):
+                template["EmbeddedTmpl"] = ENCODED_VALUE.sub(reference, template["EmbeddedTmpl"])
+                template["ErrMissingKey"] = True
+    return items
+
+
+def store_values(name: str, items: Json) -> None:
+    if items != stored_values(name):
+        request("PUT" if items else "DELETE", f"var/{VALUES}{name}", {"Items": items} if items else None)
+
+
+def prune_values(name: str) -> None:
+    """Deletes the items that neither a stored version of the job nor an unfinished periodic run refers to."""
+    if items := stored_values(name):
+        runs = [get(f"job/{run['ID']}") for run in get(f"jobs?prefix={name}/") if run["Status"] != "dead"]
+        jobs = json.dumps([get(f"job/{name}/versions"), runs])
+        store_values(name, {key: items[key] for key in items if key in jobs or not key.startswith(ITEM_PREFIX)})
+
+
 def dry_run(job: Json) -> Any:
     """Returns the scheduler's diff, or fails if an allocation cannot be placed."""
     result = put(f"job/{job['ID']}/plan", {"Job": job, "Diff": True})
@@ -121,7 +164,9 @@ def changed_parts(title: str, diff: Json) -> Iterator[tuple[str, list[Json]]]:
 
 def plan(name: str) -> None:
     try:
-        parts = list(changed_parts(f"job {name}", dry_run(parse(name, sys.stdin.buffer.read().decode()))))
+        job = parse(name, sys.stdin.buffer.read().decode())
+        hide_values(job)
+        parts = list(changed_parts(f"job {name}", dry_run(job)))
     except Failure as failure:
         parts = [(f"Nomad would reject this job now: {failure}", [])]
     print(json.dumps(parts))
@@ -175,7 +220,9 @@ def roll_back(failed: Json, previous: Json | None) -> str:
 def deploy(name: str) -> None:
     text = sys.stdin.buffer.read()
     wanted, path = parse(name, text.decode()), f"job/{name}"
+    items = hide_values(wanted)
     dry_run(wanted)
+    store_values(name, items)
     # Nomad does not repeat a batch job that it already knows.
     if runs_once(wanted) and get(path):
         request("DELETE", f"{path}?purge=true")
@@ -196,9 +243,11 @@ def deploy(name: str) -> None:
         "kind": "once" if runs_once(job) else "launcher" if is_launcher(job) else "service",
     }
     put(f"var/{RECORDS}{name}", {"Items": record})
+    prune_values(name)
 
 
 def remove(name: str) -> None:
     if get(f"job/{name}"):
         request("DELETE", f"job/{name}?purge=true")
+    prune_values(name)
     request("DELETE", f"var/{RECORDS}{name}")
