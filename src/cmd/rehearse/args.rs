@@ -38,6 +38,8 @@ pub(crate) enum RehearseCommand {
     Shell,
     /// Download current packages for later rehearsals.
     Prepare,
+    /// Delete the copy that a killed rehearsal left on this machine.
+    Clean,
 }
 
 #[derive(Debug, Args)]

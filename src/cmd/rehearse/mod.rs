@@ -11,6 +11,7 @@ mod shared;
 mod staging;
 mod steps;
 mod write_load;
+pub(super) mod leftovers;
 pub(crate) mod args;
 pub(super) mod sandbox;
 
@@ -38,6 +39,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RehearseArgs) -> Result<Exi
     let has_backup = match args.command {
         RehearseCommand::Restore => true,
         RehearseCommand::Prepare => false,
+        RehearseCommand::Clean => return leftovers::clean(ui, globals),
         _ => args.sandbox.with_backup,
     };
     if sandbox::is_inside() {
@@ -61,8 +63,11 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RehearseArgs) -> Result<Exi
     let passphrase = if has_backup { Some(copy_backup(ui, globals, &real, &staging)?) } else { None };
     sandbox.payload_host = text_setting(&first.inventory, "backup.host").map(str::to_owned);
     staging::add_secrets([&applied, &pending], passphrase)?;
+    let marker = leftovers::Marker::create(globals)?;
     let status = block_on(sandbox.run(staging.path(), &inner_command(globals, args.command, has_backup)))?;
-    match status.map_err(local_error)?.code() {
+    let code = status.map_err(local_error)?.code();
+    marker.finish(code)?;
+    match code {
         Some(0) => Ok(Exit::Clean),
         Some(2) => Ok(Exit::Differs),
         None | Some(130) => Ok(Exit::Aborted),
@@ -154,7 +159,7 @@ fn copy_backup(ui: &Ui, globals: &Globals, real: &Workspace, staging: &Staging) 
 /// Returns the command line of the process inside the sandbox.
 fn inner_command(globals: &Globals, command: RehearseCommand, has_backup: bool) -> Vec<OsString> {
     let action = match command {
-        RehearseCommand::Prepare => return Vec::new(),
+        RehearseCommand::Prepare | RehearseCommand::Clean => return Vec::new(),
         RehearseCommand::Apply => "apply",
         RehearseCommand::Upgrade => "upgrade",
         RehearseCommand::Drill { fault } => &format!("drill {}", fault.name()),

@@ -34,7 +34,7 @@ pub(super) struct Staging {
 impl Staging {
     /// Creates the directory, with this program and copies of the user's playbooks and templates.
     pub(super) fn create(globals: &Globals) -> Result<Self, Failure> {
-        let path = inventory_state_dir(&globals.file).join("rehearsal");
+        let path = Self::path_for(globals);
         let create = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
         let lock =
             create(&path).and_then(|()| File::create(path.with_extension("lock"))).map_err(local_error)?;
@@ -53,6 +53,10 @@ impl Staging {
         let globals =
             Globals { file: project.join(INVENTORY), playbooks: None, templates: None, ..globals.clone() };
         Ok(Self { path, globals, _lock: lock })
+    }
+
+    pub(super) fn path_for(globals: &Globals) -> PathBuf {
+        inventory_state_dir(&globals.file).join("rehearsal")
     }
 
     pub(super) fn path(&self) -> &Path {

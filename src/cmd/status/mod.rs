@@ -40,6 +40,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool, watch: Option<u32>) -> 
         dsn::print_urls(ui, &workspace)?;
         return Ok(Exit::Clean);
     }
+    crate::cmd::rehearse::leftovers::print_notice(ui, globals);
     if let Some(seconds) = watch {
         return block_on(watch::run(ui, &workspace, seconds))?;
     }

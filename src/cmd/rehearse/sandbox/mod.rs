@@ -34,7 +34,7 @@ pub(crate) struct SandboxHost {
     pub(crate) gateway: Ipv4Addr,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Sandbox {
     /// The code name of the hosts' Debian release.
     pub(crate) suite: String,
@@ -53,7 +53,19 @@ pub(crate) fn is_inside() -> bool {
     own.is_some() && own == identity(&format!("/run/netns/{NAMESPACE}"))
 }
 
+pub(crate) fn has_network() -> bool {
+    Path::new("/run/netns").join(NAMESPACE).exists()
+}
+
 impl Sandbox {
+    /// Removes the hosts and disks of an earlier sandbox, and keeps the image.
+    pub(crate) async fn remove(input: &Path) -> io::Result<ExitStatus> {
+        if !Path::new(CACHE).exists() {
+            return Ok(ExitStatus::default());
+        }
+        Self::default().run(input, &["--remove".into()]).await
+    }
+
     /// Starts the hosts, runs `command` in `input/project`, and removes the hosts. If `command` is empty, only
     /// rebuilds the image.
     pub(crate) async fn run(&self, input: &Path, command: &[OsString]) -> io::Result<ExitStatus> {

@@ -41,7 +41,7 @@ fn upgrade(stage: &mut Stage) -> Result<String> {
     write_inventory(stage, "cluster.toml", "version = 17\npackages = \"pgdg\"")?;
     let source = format!("deb {} bookworm main", stage.lab.control(&["mirror"])?.stdout.trim());
     download_packages(stage, &["--from", "old.toml", "--apt-source", &source])?;
-    run(stage, "interrupted upgrade")
+    run(stage, "interrupted killed upgrade")
 }
 
 fn write_inventory(stage: &Stage, file: &str, version: &str) -> Result {

@@ -16,7 +16,7 @@ rehearse() {
 }
 
 is_cleaned_up() {
-    [[ ! -e /run/netns/hacluster-rehearsal && ! -e /var/cache/hacluster-rehearsal/run && -z $(find state -name rehearsal) ]]
+    [[ ! -e /run/netns/hacluster-rehearsal && ! -e /var/cache/hacluster-rehearsal/run && -z $(find state -name rehearsal -o -name rehearsal.unfinished) ]]
 }
 
 # Prints everything that a rehearsal must leave alone. The real primary keeps adding WAL of its own timeline.
@@ -95,6 +95,18 @@ interrupted() {
     kill -INT -- -$!
     wait $! || status=$?
     ((status == 130))
+    is_cleaned_up
+}
+
+killed() {
+    set -m
+    hacluster rehearse upgrade --from old.toml >killed.log 2>&1 &
+    set +m
+    eventually grep -q 'Install the temporary copy' killed.log
+    kill -KILL -- -$!
+    wait $! || true
+    [[ $(hacluster status 2>&1 || true) == *'interrupted rehearsal'* ]]
+    hacluster rehearse clean
     is_cleaned_up
 }
 
