@@ -46,6 +46,7 @@ mod systems;
 mod traefik;
 mod truenas;
 mod tuning;
+mod vendors;
 mod key_effects;
 
 use std::collections::BTreeSet;

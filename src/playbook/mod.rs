@@ -35,7 +35,7 @@ pub use alert_effect::Effect;
 pub use dashboard::{DASHBOARD_CODE, Dashboard};
 pub use data::{CopyMethod, DATA_BACKUP, DATA_CODE, DataDeclaration};
 pub use local_inputs::{LocalFile, LocalInputs};
-pub use model::{Diagnosis, Once, PackageList, Phase, Playbook, Step, StepKind};
+pub use model::{Diagnosis, Experimental, Once, PackageList, Phase, Playbook, Step, StepKind};
 pub use monitoring::{Alert, MONITORING_CODE, Monitoring, Target};
 pub use output::OutputDeclaration;
 

@@ -42,11 +42,21 @@ pub struct Playbook {
     pub each: Option<Spanned<String>>,
     /// A template with instructions for the operator, which `explain` prints.
     pub manual_steps: Option<Spanned<String>>,
+    pub experimental: Option<Experimental>,
     pub source: Arc<Source>,
     pub span: Range<usize>,
     /// The patch files that were applied to its steps.
     pub patches: Vec<Arc<Source>>,
     pub(super) body: Arc<LazyLock<Body, ReadBody>>,
+}
+
+/// A program with whose current version the playbook has not been tested.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Experimental {
+    pub name: String,
+    /// The condition under which the playbook uses the program.
+    pub when: Option<Spanned<String>>,
 }
 
 /// The parts of a playbook outside its header. For a built-in playbook, they are parsed on first use.

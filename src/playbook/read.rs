@@ -11,7 +11,9 @@ use toml::Spanned;
 use super::check::check_steps;
 use super::dashboard::Dashboard;
 use super::data::{self, DataDeclaration};
-use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
+use super::model::{
+    Body, Diagnosis, Experimental, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind,
+};
 use super::monitoring::{Alert, Monitoring, Target};
 use super::output::OutputDeclaration;
 use super::step_aliases;
@@ -103,6 +105,7 @@ struct Header {
     group: Option<Spanned<GroupId>>,
     each: Option<Text>,
     manual_steps: Option<Text>,
+    experimental: Option<Experimental>,
     /// The digest of the built-in playbook from which this file was copied. Only the `origin` module reads
     /// it.
     #[serde(default, rename = "based_on")]
@@ -226,6 +229,7 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
         group: header.group.map(Spanned::into_inner),
         each: header.each,
         manual_steps: header.manual_steps,
+        experimental: header.experimental,
         source: Arc::clone(source),
         span,
         patches: Vec::new(),

@@ -4,6 +4,7 @@
 //! run of the full tier, so the page cannot claim more than the suite has shown.
 //! `HACLUSTER_CASES=update cargo test --test lab -- support-table` rewrites the page.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use hacluster::facts::release::RELEASES;
@@ -19,6 +20,7 @@ use crate::tier::Tier;
 
 pub const TEST_NAME: &str = "support-table";
 const PAGE: &str = "docs/reference/support.md";
+const EXPERIMENTAL: &str = "**Experimental:** ";
 
 const PAGE_HEADER: &str = "# Support levels
 
@@ -55,6 +57,10 @@ struct Row {
     real: Vec<String>,
     /// The drills and integration test files that run a stand-in.
     stand_in: Vec<String>,
+    /// Whether the tests run only a much older version than users get.
+    outdated: bool,
+    /// The reason why the component is not experimental, although no test runs the real program.
+    unmarked: String,
     note: String,
 }
 
@@ -64,6 +70,7 @@ pub fn check(drills: &[Drill]) -> Result {
     let table: SupportTable =
         toml::from_str(&text).map_err(|error| format!("tests/support.toml: {error}"))?;
     check_playbooks(&table.component)?;
+    check_experimental(&table.component, drills)?;
     check_systems(&table.system, drills)?;
     let run = RunRecord::read("full")?;
     let header = PAGE_HEADER.replace("RUN", &run.describe());
@@ -89,6 +96,59 @@ fn check_playbooks(rows: &[Row]) -> Result {
     }
     for name in &listed {
         ensure!(built_in.contains(name), "tests/support.toml names the unknown playbook {name}");
+    }
+    Ok(())
+}
+
+/// Checks that exactly the untested components are declared as experimental.
+fn check_experimental(rows: &[Row], drills: &[Drill]) -> Result {
+    let playbooks = hacluster::playbook::built_in().map_err(|problems| problems.to_string())?;
+    let declared: Vec<(&str, &str)> =
+        playbooks.iter().filter_map(|one| Some((&*one.name, &*one.experimental.as_ref()?.name))).collect();
+    let mut untested = BTreeSet::new();
+    for row in rows {
+        let tiers = row.real.iter().map(|test| tier_of(test, drills)).collect::<Result<Vec<_>>>()?;
+        if row.unmarked.is_empty() && (row.outdated || tiers.iter().all(|tier| *tier == Tier::Artifacts)) {
+            let own = declared.iter().filter(|(playbook, name)| {
+                row.playbooks.iter().any(|listed| listed == playbook)
+                    && row.name.to_lowercase().contains(&name.to_lowercase())
+            });
+            let names: Vec<&str> = own.map(|(_, name)| *name).collect();
+            ensure!(!names.is_empty(), "no playbook of the row {:?} declares `experimental`", row.name);
+            untested.extend(names);
+        }
+    }
+    for (playbook, name) in declared {
+        ensure!(
+            untested.contains(name),
+            "{name} is tested, so remove `experimental` from the playbook {playbook}"
+        );
+    }
+    check_experimental_notices(&untested)
+}
+
+/// Checks that the README lists exactly `names`, and that the guides mark each of them.
+fn check_experimental_notices(names: &BTreeSet<&str>) -> Result {
+    let notices_in = |text: &str| -> Vec<String> {
+        text.split("\n\n")
+            .filter_map(|part| Some(part.strip_prefix(EXPERIMENTAL)?.replace('\n', " ")))
+            .collect()
+    };
+    let readme = notices_in(&read(&repository_root().join("README.md"))?).concat();
+    let listed: BTreeSet<&str> = readme.split(". ").next().unwrap_or_default().split(", ").collect();
+    ensure!(listed == *names, "README.md must list as experimental: {names:?}");
+    let mut notices = Vec::new();
+    for guide in repository_root().join("docs/guides").read_dir().into_iter().flatten().flatten() {
+        notices.extend(notices_in(&read(&guide.path())?));
+    }
+    for name in names {
+        ensure!(notices.iter().any(|notice| notice.contains(name)), "no guide marks {name} as experimental");
+    }
+    for notice in notices {
+        ensure!(
+            names.iter().any(|name| notice.contains(name)),
+            "this notice of a guide is outdated: {notice}"
+        );
     }
     Ok(())
 }

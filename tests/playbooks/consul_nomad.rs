@@ -97,3 +97,21 @@ fn a_consul_server_has_data_with_either_log_store() {
         assert_eq!(status.success(), has_data, "{path}");
     }
 }
+
+#[test]
+fn hide_secrets_moves_the_registry_login_to_the_clients() {
+    let cluster = cluster_with("[nomad]", "[nomad]\nhide_secrets = true");
+    for name in ["app-web", "migrate-web", "job-cleanup"] {
+        let kind = cluster.resolved_kind(&format!("cluster/nomad_job:{name}"), |_| ());
+        let text = kind.downcast::<NomadJob>().unwrap().text.as_ref().unwrap().expose();
+        assert!(text.contains("\"HideValues\": true") && !text.contains("\"auth\""), "{name}");
+    }
+    let logins = cluster.file_text("nas/file:/etc/hacluster/nomad-registries.json");
+    assert!(logins.contains("\"192.168.15.50:5000\"") && logins.contains("registry"), "{logins}");
+}
+
+#[test]
+fn postgres_registers_with_its_own_token() {
+    let cluster = cluster_with("[consul]", "[consul]\npostgres_token = 'secret://own-token'");
+    assert!(cluster.file_text("nas/file:/etc/consul.d/postgres.json").contains("own-token"));
+}

@@ -14,6 +14,7 @@ use super::snapshot::{FetchedContents, PlanSnapshot};
 use crate::component::postgres::systems::SystemCompatibility;
 use crate::component::registry::sections::fault_tolerance;
 use crate::plan::{Assessment, CURRENT_AFTER_PREFIX, ForeignStatus};
+use crate::playbook::expand::experimental_programs;
 use crate::playbook::resource::{
     Block, Change, FieldChange, Kind, is_sensitive_field, parse_pending_action, parse_pending_reason,
 };
@@ -62,7 +63,7 @@ impl<'a> PlanReportBuilder<'a> {
             actions: self.snapshot.selected_changes().map(|assessment| self.action(assessment)).collect(),
             components: self.workspace.components(|_| true),
             effects: self.snapshot.effects.iter().cloned().chain(lost).collect(),
-            remarks: remarks.collect(),
+            remarks: remarks.chain(self.experimental_note()).collect(),
             domains: fault_tolerance(&self.workspace.inventory, Vec::new()).domains,
             selection: self.selection(),
             deferred: self.deferred(),
@@ -70,6 +71,16 @@ impl<'a> PlanReportBuilder<'a> {
             refusals: self.refusals(),
             seconds: elapsed.as_secs_f64(),
         }
+    }
+
+    /// Returns one remark for all experimental components that the plan changes.
+    fn experimental_note(&self) -> Option<String> {
+        let Workspace { playbooks, resources, renderer, .. } = self.workspace;
+        let changed: Vec<_> =
+            self.snapshot.selected_changes().map(|change| &resources[change.index]).collect();
+        // Expansion has already reported an invalid condition.
+        let names = experimental_programs(playbooks, &changed, renderer).ok()?.join(", ");
+        (!names.is_empty()).then(|| format!("experimental, because no test runs a current release: {names}"))
     }
 
     /// Returns all reasons why `apply` would refuse the plan. `apply` itself stops at the first kind of

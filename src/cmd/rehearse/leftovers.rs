@@ -66,6 +66,7 @@ pub(in crate::cmd) fn print_notice(ui: &Ui, globals: &Globals) {
 }
 
 fn is_abandoned(staging: &Path) -> bool {
-    let is_running = || File::open(staging.with_extension("lock")).is_ok_and(|lock| lock.try_lock_shared().is_err());
+    let is_running =
+        || File::open(staging.with_extension("lock")).is_ok_and(|lock| lock.try_lock_shared().is_err());
     (staging.exists() || staging.with_extension(MARKER_EXTENSION).exists()) && !is_running()
 }

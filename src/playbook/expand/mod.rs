@@ -253,12 +253,38 @@ pub fn expand(
         }
     }
     Problems::check(problems)?;
+    experimental_programs(playbooks, &work.resources.iter().collect::<Vec<_>>(), renderer)?;
     group::assign_declared_groups(&mut work, playbooks, hosts)?;
     work.resources.shrink_to_fit();
     follow_leader(&mut work.resources);
     propagate_confirmation(&mut work.resources);
     attach_managed_files(&mut work.resources);
     Ok(work.resources)
+}
+
+/// Returns the names of the experimental programs that `resources` manage.
+pub fn experimental_programs<'a>(
+    playbooks: &'a [Playbook],
+    resources: &[&Resource],
+    renderer: &Renderer,
+) -> Result<Vec<&'a str>, Problems> {
+    let mut names = Vec::new();
+    for playbook in playbooks {
+        let Some(program) = &playbook.experimental else { continue };
+        let is_own = |one: &&&Resource| one.playbook == playbook.name && !matches!(one.kind, Kind::Gone(_));
+        let Some(resource) = resources.iter().find(is_own) else { continue };
+        let condition = program.when.as_ref().map(|when| {
+            renderer.expression(
+                when.get_ref(),
+                &expansion::location(&playbook.source, when),
+                &resource.context,
+            )
+        });
+        if condition.transpose()?.is_none_or(|value| value.is_true()) {
+            names.push(program.name.as_str());
+        }
+    }
+    Ok(names)
 }
 
 /// Returns the hosts on which the leader of `group` can run.
