@@ -21,6 +21,7 @@ VOLATILE_FIELD = re.compile(r".*Index|Status.*|Version.*|Stable|SubmitTime|Nomad
 # A job's tasks may read the variable with this prefix and the job's name.
 VALUES = "nomad/jobs/"
 ITEM_PREFIX = "hacluster_"
+ITEM_REFERENCE = re.compile(rf"\)\.({ITEM_PREFIX}[0-9a-f]+)\.Value")
 ENCODED_VALUE = re.compile(r'"([A-Za-z0-9+/=]+)"(?= \| base64Decode)')
 CONFIDENTIAL_FIELD = re.compile(r"Env\[.*|EmbeddedTmpl|auth\[.*")
 
@@ -66,6 +67,9 @@ def describe(name: str, record: Json) -> Json:
     # An upgrade of Nomad can change the fingerprint, and a rollback changes the index.
     if str(job["JobModifyIndex"]) != record["index"] and fingerprint(job) != record["fingerprint"]:
         state["drift"] = "modified"
+    used = set(ITEM_REFERENCE.findall(json.dumps(job)))
+    if used and not used <= stored_values(name).keys():
+        state["drift"] = "without its variable"
     nodes = sorted(one["NodeName"] for one in allocations(name) if one["ClientStatus"] == "running")
     if len(nodes) < wanted_count(job):
         state["problem"] = f"runs {len(nodes)} of {wanted_count(job)} allocations"

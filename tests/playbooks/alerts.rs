@@ -198,6 +198,16 @@ fn a_healthy_standby_region_fires_no_alert_about_its_primary() {
 }
 
 #[test]
+fn the_exporter_reports_the_stream_of_a_region_on_debian_12() {
+    let rules = only(&region_rules(), &["RegionNotStreaming"]);
+    for (value, fires) in [(0, vec!["RegionNotStreaming".to_owned()]), (1, Vec::new())] {
+        let leader = r#"patroni_standby_leader{node="n1"} 1"#.to_owned();
+        let series = [leader, format!(r#"pg_wal_receiver_streaming{{node="n1"}} {value}"#)];
+        assert_eq!(mismatch(&rules, &series, 300, &fires), None);
+    }
+}
+
+#[test]
 fn a_fault_fires_only_the_alert_for_its_cause() {
     let rules = rules_with("'monitoring.disable' = ['TunnelDown', 'RedisNoPrimary']");
     let mut failures = String::new();

@@ -2,6 +2,7 @@
 
 use hacluster::component::nomad::job::NomadJob;
 use hacluster::inventory;
+use hacluster::playbook::resource::Kind;
 use hacluster::secrets::Secrets;
 use serde_json::{Value, json};
 
@@ -114,4 +115,37 @@ fn hide_secrets_moves_the_registry_login_to_the_clients() {
 fn postgres_registers_with_its_own_token() {
     let cluster = cluster_with("[consul]", "[consul]\npostgres_token = 'secret://own-token'");
     assert!(cluster.file_text("nas/file:/etc/consul.d/postgres.json").contains("own-token"));
+}
+
+#[test]
+#[ignore = "takes two minutes, so only the full tier runs it"]
+fn the_real_programs_keep_secrets_apart() {
+    let text = include_bytes!("hashicorp/cluster.toml");
+    let cluster = Cluster::from_inventory(inventory::parse("cluster.toml", text).unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let place = |path: &str| {
+        let path = dir.path().join(path.trim_start_matches('/'));
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        path
+    };
+    let playbooks = ["consul", "consul-servers", "nomad", "nomad-jobs"];
+    for resource in cluster.resources.iter().filter(|one| playbooks.contains(&&*one.playbook)) {
+        let kind = cluster.resolve(resource, &cluster.facts("node1"));
+        let content = match &kind {
+            Kind::File(file) => Some((&*file.path, &file.text)),
+            other => other.downcast::<NomadJob>().map(|job| (&*job.name, &job.text)),
+        };
+        if let Some((path, Some(text))) = content {
+            std::fs::write(place(path), text.expose()).unwrap();
+        }
+    }
+    for (name, version, sha256) in [
+        ("consul", "1.7.3", "5c607f76479bf0f838ab7af294e2c8c8bc84cb7a0eb8f04ea86903642712a116"),
+        ("nomad", "1.6.3", "5abd4e6f56ea301eaef82a34a4ec148cae0e0fc3377b5e12ea7086834061596f"),
+    ] {
+        let program = super::mock_server::conda_program(name, version, sha256);
+        std::os::unix::fs::symlink(program, place(&format!("/usr/local/bin/{name}"))).unwrap();
+    }
+    let sandbox = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/hashicorp/sandbox");
+    assert!(std::process::Command::new(sandbox).arg(dir.path()).status().unwrap().success());
 }

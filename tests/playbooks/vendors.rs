@@ -75,7 +75,7 @@ fn kamal_connects_as_hacluster_does() {
     let output = TestProject::new(&inventory_with(&tables)).run(&["output", "kamal.config"]);
     for line in [
         "minimum_version: 2.10.0",
-        r#"web: ["192.168.1.11","192.168.1.12","[2001:db8::3]"]"#,
+        r#"web: ["192.168.1.11","192.168.1.12","[2001:db8::3]:22"]"#,
         r#"proxy: "root@a.example,ops@b.example:2222""#,
     ] {
         assert!(output.out.contains(line), "{}{}", output.out, output.err);

@@ -1,0 +1,124 @@
+"""Checks `nomad.hide_secrets` and `consul.postgres_token` with the real Nomad and Consul.
+
+Tasks run with the driver raw_exec. A stand-in for Docker only records the login of a pull.
+"""
+
+import base64
+import json
+import subprocess
+import threading
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from socketserver import ThreadingUnixStreamServer
+
+from nomad_api import get, put, request, wait_until
+
+NOMAD = ["python3", "-B", "/usr/local/lib/hacluster-nomad/hacluster_nomad.py"]
+CONSUL = "/usr/local/sbin/hacluster-consul"
+ENVIRONMENT = Path("/run/environment")
+pull_logins = []
+
+
+class Docker(BaseHTTPRequestHandler):
+    def respond(self):
+        if login := self.headers["X-Registry-Auth"]:
+            pull_logins.append(json.loads(base64.urlsafe_b64decode(login)))
+        self.send_response_only(404 if "/images/" in self.path else 200)
+        self.end_headers()
+        is_list = "networks" in self.path or "containers" in self.path
+        self.wfile.write(b"[]" if is_list else b'{"Version": "26.1.5", "ApiVersion": "1.45"}')
+
+    do_GET = do_POST = respond
+
+
+def run(*command, text=""):
+    return subprocess.run(command, input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+
+def eventually(*command):
+    wait_until(" ".join(command), 90, lambda: run(*command).returncode == 0)
+
+
+def encoded(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+def submit(action, name, release="first"):
+    """Plans or deploys a rendered job, whose task saves its environment and fails in the release `bad`."""
+    job = json.loads(Path(name).read_text().replace(encoded("first"), encoded(release)))
+    script = f"env >{ENVIRONMENT}; test $RELEASE != bad" + (" && exec sleep 600" if job["Type"] == "service" else "")
+    job["TaskGroups"][0]["Tasks"][0] |= {"Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", script]}}
+    return run(*NOMAD, action, name, text=json.dumps(job)).stdout.strip()
+
+
+def has_line(line):
+    return line in ENVIRONMENT.read_text().splitlines()
+
+
+def start_nomad():
+    threading.Thread(target=ThreadingUnixStreamServer("/run/docker.sock", Docker).serve_forever, daemon=True).start()
+    config = Path("/etc/nomad.d/nomad.hcl")
+    raw_exec = 'plugin "raw_exec" {\nconfig {\nenabled = true\nno_cgroups = true\n}\n}\n'
+    config.write_text(config.read_text().replace('= "docker"', '= "docker,raw_exec"') + raw_exec)
+    subprocess.Popen(["nomad", "agent", "-config=/etc/nomad.d", "-log-level=warn"])
+    eventually(*NOMAD, "apply-acl")
+    eventually(*NOMAD, "check-client")
+    assert get("nodes?resources=true")[0]["NodeResources"]["Cpu"]["CpuShares"] == 4321
+
+
+def check_releases():
+    assert not (output := submit("deploy", "app-web")), output
+    assert has_line('TEXT=${node.datacenter} "<é>" \\ #1') and has_line("EMPTY=") and has_line("RELEASE=first")
+    values = get("var/nomad/jobs/app-web")["Items"].values()
+    assert encoded("first") in values and not any(value in request("GET", "job/app-web") for value in values)
+    assert submit("plan", "app-web") == "[]"
+    assert "running again" in (output := submit("deploy", "app-web", "bad")), output
+    assert has_line("RELEASE=first")
+    request("DELETE", "var/nomad/jobs/app-web")
+    assert "without its variable" in run(*NOMAD, "report").stdout
+    assert not (output := submit("deploy", "app-web", "second")), output
+    assert has_line("RELEASE=second") and "drift" not in run(*NOMAD, "report").stdout
+
+
+def check_batch_jobs():
+    assert not submit("deploy", "migrate-web") and not submit("deploy", "migrate-web", "migration")
+    assert has_line("RELEASE=migration")
+    assert encoded("first") not in request("GET", "var/nomad/jobs/migrate-web")
+    assert not submit("deploy", "job-cleanup", "periodic")
+    put("job/job-cleanup/periodic/force", {})
+    wait_until("the periodic run", 60, lambda: has_line("RELEASE=periodic"))
+    wait_until("its end", 60, lambda: get("jobs?prefix=job-cleanup/")[0]["Status"] == "dead")
+
+
+def check_pull_and_removal():
+    output = run(*NOMAD, "deploy", "migrate-web", text=Path("migrate-web").read_text()).stdout
+    assert pull_logins and pull_logins[0]["username"] == "lab", output
+    assert pull_logins[0]["password"] not in request("GET", "job/migrate-web")
+    for name in ("app-web", "migrate-web", "job-cleanup"):
+        run(*NOMAD, "remove", name).check_returncode()
+    assert not get("vars")
+
+
+def check_consul():
+    """Starts without the token for PostgreSQL, as an existing cluster does."""
+    path = Path("/etc/hacluster/consul.json")
+    settings = json.loads(path.read_text())
+    former = {key: value for key, value in settings.items() if key != "postgres_token"}
+    service = json.dumps({"Node": "other", "Address": "192.168.15.101", "Service": {"Service": "pg-primary"}})
+    register = ["curl", "-f", "-XPUT", "-d", service, "http://127.0.0.1:8500/v1/catalog/register", "--oauth2-bearer"]
+    subprocess.Popen(["consul", "agent", "-config-dir=/etc/consul.d", "-log-level=err"])
+    for applied, allowed in [(former, "agent_token"), (settings, "postgres_token"), (former, "agent_token")]:
+        path.write_text(json.dumps(applied))
+        for command in ("apply-acl", "check-acl", "check-federation"):
+            eventually(CONSUL, command)
+        for token in ("agent_token", "postgres_token", "service_token"):
+            assert (run(*register, settings[token]).returncode == 0) == (token == allowed), token
+        if applied == settings:
+            eventually("sh", "-c", "consul catalog services -node=node1 | grep pg-primary")
+
+
+check_consul()
+start_nomad()
+check_releases()
+check_batch_jobs()
+check_pull_and_removal()
