@@ -21,7 +21,7 @@ VOLATILE_FIELD = re.compile(r".*Index|Status.*|Version.*|Stable|SubmitTime|Nomad
 # A job's tasks may read the variable with this prefix and the job's name.
 VALUES = "nomad/jobs/"
 ITEM_PREFIX = "hacluster_"
-ITEM_REFERENCE = re.compile(rf"\)\.({ITEM_PREFIX}[0-9a-f]+)\.Value")
+ITEM_REFERENCE = re.compile(rf" \.({ITEM_PREFIX}[0-9a-f]+)\.Value")
 ENCODED_VALUE = re.compile(r'"([A-Za-z0-9+/=]+)"(?= \| base64Decode)')
 CONFIDENTIAL_FIELD = re.compile(r"Env\[.*|EmbeddedTmpl|auth\[.*")
 
@@ -102,6 +102,11 @@ def stored_values(name: str) -> Json:
     return dict((get(f"var/{VALUES}{name}") or {}).get("Items", {}))
 
 
+def template_action(text: str) -> str:
+    """Returns an action of a Go template. Literal double braces would be evaluated when this file is rendered."""
+    return "{" * 2 + text + "}" * 2
+
+
 def hide_values(job: Json) -> Json:
     """Replaces the values in templates with `HideValues` by references, and returns the items of the job's variable.
 
@@ -113,12 +118,15 @@ def hide_values(job: Json) -> Json:
         known = (key for key, value in items.items() if value == match[1] and key.startswith(ITEM_PREFIX))
         key = next(known, ITEM_PREFIX + secrets.token_hex(8))
         items[key] = match[1]
-        return f'(nomadVar "{VALUES}{job["ID"]}").{key}.Value'
+        return f".{key}.Value"
 
     for group in job.get("TaskGroups") or []:
         for template in (one for task in group.get("Tasks") or [] for one in task.get("Templates") or []):
             if template.pop("HideValues", False):
-                template["EmbeddedTmpl"] = ENCODED_VALUE.sub(reference, template["EmbeddedTmpl"])
+                # Nomad evaluates a template once before it has fetched the variable.
+                start = template_action(f'with nomadVar "{VALUES}{job["ID"]}"')
+                body = ENCODED_VALUE.sub(reference, template["EmbeddedTmpl"])
+                template["EmbeddedTmpl"] = start + body + template_action("end")
                 template["ErrMissingKey"] = True
     return items
 

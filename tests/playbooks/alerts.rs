@@ -202,7 +202,7 @@ fn the_exporter_reports_the_stream_of_a_region_on_debian_12() {
     let rules = only(&region_rules(), &["RegionNotStreaming"]);
     for (value, fires) in [(0, vec!["RegionNotStreaming".to_owned()]), (1, Vec::new())] {
         let leader = r#"patroni_standby_leader{node="n1"} 1"#.to_owned();
-        let series = [leader, format!(r#"pg_wal_receiver_streaming{{node="n1"}} {value}"#)];
+        let series = [leader, format!(r#"pg_wal_receiver_streaming{{job="postgres", node="n1"}} {value}"#)];
         assert_eq!(mismatch(&rules, &series, 300, &fires), None);
     }
 }

@@ -67,7 +67,7 @@ fn a_hypervisor_has_only_its_containers() {
     let cluster = cluster_with("[wireguard]\n[firewall]");
     let own = cluster.resources.iter().filter(|own| own.playbook == "proxmox" || own.host() == Some("pve"));
     let ids: Vec<&str> = own.map(|resource| resource.id.as_str()).collect();
-    assert_eq!(ids, ["pve/assert:proxmox-ve", "pve/proxmox_container:101"]);
+    assert_eq!(ids, ["pve/assert:proxmox-ve", "pve/assert:debian-13-supported", "pve/proxmox_container:101"]);
     assert!(!cluster.file_text("node1/file:/etc/chrony/conf.d/hacluster.conf").contains("192.168.1.2"));
 }
 

@@ -56,7 +56,7 @@ pub(super) fn clean(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
 }
 
 /// Prints a notice if a rehearsal of this inventory has left files behind.
-pub(in crate::cmd) fn print_notice(ui: &Ui, globals: &Globals) {
+pub(crate) fn print_notice(ui: &Ui, globals: &Globals) {
     if is_abandoned(&Staging::path_for(globals)) {
         ui.note(
             "An interrupted rehearsal may have left the backup passphrase and an unencrypted database on this \

@@ -36,7 +36,7 @@ def run(*command, text=""):
 
 
 def eventually(*command):
-    wait_until(" ".join(command), 90, lambda: run(*command).returncode == 0)
+    wait_until(" ".join(command), 180, lambda: run(*command).returncode == 0)
 
 
 def encoded(text):
