@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 /// The commits of the earlier releases, oldest first. Each has a directory in `tests/compat`.
-pub(crate) const RELEASES: [&str; 2] = ["d008000", "112e3be"];
+pub(crate) const RELEASES: [&str; 3] = ["d008000", "112e3be", "9009f3a2"];
 
 /// The JSON fields whose type changed between the releases d008000 and 112e3be. `docs/upgrading.md`
 /// lists them.

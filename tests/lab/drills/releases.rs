@@ -32,7 +32,7 @@ const fn upgrade_drill(name: &'static str, run: fn(&mut Stage) -> Result<String>
     }
 }
 
-pub(super) const RELEASE_0_2_0: &str = "9009f3a2";
+pub(super) const RELEASE_0_2_0: &str = RELEASES[2];
 
 pub const UPGRADES: &[Drill] = &[
     upgrade_drill("upgrade-from-d008000", |stage| upgrade(stage, RELEASES[0])),
