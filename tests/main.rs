@@ -15,6 +15,7 @@ mod compose;
 mod data_stores;
 mod environments;
 mod explain;
+mod exposure;
 mod external_secrets;
 mod failure_domains;
 mod flags;

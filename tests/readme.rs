@@ -217,7 +217,8 @@ fn documented_scripts_exist() {
 fn port_row(row: &PortRule, inventory: &Inventory) -> String {
     let who = |who: &AllowedClients| match who {
         AllowedClients::Role(role) => format!("hosts with `{role}`"),
-        AllowedClients::Operators => "`firewall.ssh_from`".to_owned(),
+        AllowedClients::SshUsers => "`firewall.ssh_from`".to_owned(),
+        AllowedClients::Operators => "`firewall.admin_from`".to_owned(),
         AllowedClients::Clients => "`postgres.allow`, `[[postgres.hba]]`".to_owned(),
         AllowedClients::Lan => "the LAN".to_owned(),
         AllowedClients::Pods => "pods".to_owned(),

@@ -10,7 +10,7 @@ use super::dns_records::dns_records;
 use super::host::Host;
 use super::memory::reservations;
 use super::namesake::{BUILT_IN_VIEW, with_built_in_hosts};
-use super::ports::{ports, reach};
+use super::ports::{ports, reach, sources_within};
 use super::quorum::Votes;
 use super::tables::Tables;
 use super::value::service_names::endpoint_authority;
@@ -102,6 +102,9 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "quorum": votes.quorum(),
         "vote_margin": votes.margin(),
     });
+    if Overlay::of(tables).is_some() {
+        computed["overlay"]["sources"] = json!(sources_within(tables, hosts, tables.network.subnet));
+    }
     computed["restore_test_node"] = json!(restore_test_node(tables, hosts));
     computed["provider_vips"] =
         hosts.iter().map(|host| (host.name.clone(), to_json(&provider_vips(tables, host)))).collect();

@@ -7,7 +7,7 @@ use super::file::Inventory;
 use super::layout::format_inventory;
 use super::load::parse;
 use super::reader::Spans;
-use super::value::address::Cidr;
+use super::value::address::{Cidr, is_public};
 use super::value::major::Major;
 use crate::base::problem::Problems;
 use crate::inventory::product::postgres::existing::ExistingSettings;
@@ -34,6 +34,8 @@ pub struct InventoryDraft {
     pub nas: Option<Machine>,
     /// The VIP that follows the PostgreSQL primary.
     pub vip: Option<Ipv4Addr>,
+    /// Whether a node has a public address on any interface.
+    pub has_public_address: bool,
     /// The PostgreSQL major version in the nodes' distribution packages.
     pub postgres: u32,
     /// The public key to which the secrets are encrypted. Without one, they are not encrypted.
@@ -106,8 +108,26 @@ impl InventoryDraft {
                 "\n# Applications connect to this virtual IP, which follows the primary. Keep it outside\n\
                  # your router's DHCP range.\n[vip]\ndatabase = \"{vip}\"\n"
             ));
+        } else if !alone {
+            text.push_str("\n# Without a VIP, applications connect to HAProxy, which forwards to the primary.\n[haproxy]\n");
         }
-        format_inventory(&(text + &self.postgres()))
+        format_inventory(&(text + &self.firewall() + &self.postgres()))
+    }
+
+    fn firewall(&self) -> String {
+        if !self.has_public_address {
+            return String::new();
+        }
+        // An existing database may have clients in the subnet, so `validate` leaves that choice to the user.
+        let lan = if is_public(self.subnet.network()) && self.found.is_none() {
+            "lan = \"nodes\" # the rest of the subnet may belong to other customers\n"
+        } else {
+            ""
+        };
+        format!(
+            "\n# The cluster has a public address. `hacluster explain ports` shows who can reach each port.\n\
+             [firewall]\nadmin_from = [] # networks that may reach dashboards and APIs\n{lan}"
+        )
     }
 
     fn secrets(&self) -> String {
@@ -191,6 +211,7 @@ mod tests {
             witness: witness.then(|| machine("witness", 13)),
             nas: nas.then(|| machine("nas", 50)),
             vip: Some(Ipv4Addr::new(192, 168, 15, 200)),
+            has_public_address: false,
             postgres: 17,
             recipient: None,
             recovery_recipient: None,
@@ -216,6 +237,24 @@ mod tests {
             assert_eq!(read.votes().total(), votes, "{}", draft.text());
             assert!(read.warnings().is_empty(), "{:?}", read.warnings());
         }
+    }
+
+    #[test]
+    fn public_nodes_get_a_firewall_that_needs_no_warning() {
+        let subnet = Cidr::new(Ipv4Addr::new(203, 0, 113, 0), 24);
+        let mut draft = InventoryDraft {
+            subnet,
+            gateway: None,
+            vip: None,
+            has_public_address: true,
+            ..draft(3, false, false)
+        };
+        for machine in &mut draft.machines {
+            machine.address = Ipv4Addr::new(203, 0, 113, machine.address.octets()[3]);
+        }
+        let read = draft.read().unwrap();
+        assert!(read.firewall.enabled.on() && read.firewall.admin_sources().is_empty());
+        assert!(read.warnings().is_empty(), "{:?}", read.warnings());
     }
 
     #[test]

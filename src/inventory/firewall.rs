@@ -11,6 +11,11 @@ choice! {
     Transport: "\"tcp\" or \"udp\"" { Tcp = "tcp", Udp = "udp" }
 }
 
+choice! {
+    /// The machines of the nodes' subnets that the firewall treats as the LAN.
+    LanScope: "\"subnet\" or \"nodes\"" { Subnet = "subnet", Nodes = "nodes" }
+}
+
 table! {
     /// `[firewall]`: traffic that is not explicitly allowed is dropped.
     Firewall {
@@ -18,12 +23,23 @@ table! {
         enabled: Switch;
         /// networks that may connect over SSH; any by default, to avoid locking you out
         ssh_from: Vec<Cidr>;
+        /// networks that may reach dashboards and administrative APIs; `ssh_from` by default, and none if empty
+        admin_from: Option<Vec<Cidr>>;
+        /// machines that count as the LAN: the whole "subnet" (default), or only the "nodes" if others share it
+        lan: LanScope = LanScope::Subnet;
         /// networks that may reach every port, such as a management VPN
         trust: Vec<Cidr>;
         /// additional ports to open
         allow: Vec<FirewallAllow>;
         /// ports of managed services to close to the rest of the LAN
         restrict: Vec<FirewallRestrict>;
+    }
+}
+
+impl Firewall {
+    /// Returns the networks that may reach dashboards and administrative APIs.
+    pub(crate) fn admin_sources(&self) -> &[Cidr] {
+        self.admin_from.as_ref().unwrap_or(&self.ssh_from)
     }
 }
 

@@ -8,7 +8,9 @@ use crate::inventory::product::tables::BuiltIn;
 pub enum AllowedClients {
     /// Nodes with this role.
     Role(&'static str),
-    /// The networks in `firewall.ssh_from`, from which operators connect.
+    /// The networks in `firewall.ssh_from`.
+    SshUsers,
+    /// The networks in `firewall.admin_from`, from which operators use dashboards and APIs.
     Operators,
     /// The database clients: `postgres.allow`, and the addresses that `[[postgres.hba]]` admits.
     Clients,
@@ -53,6 +55,8 @@ pub struct PortRule {
     /// The allowed clients. Empty if the service listens on 127.0.0.1 or needs no remote access.
     pub from: &'static [AllowedClients],
     pub why: &'static str,
+    /// How the service authenticates its clients, if that is declared.
+    pub authentication: Option<&'static str>,
     /// The HTTP path of the Prometheus metrics.
     pub metrics: Option<&'static str>,
 }
@@ -64,7 +68,17 @@ pub(crate) const fn row(
     on: &'static str,
     protocol: &'static str,
 ) -> PortRule {
-    PortRule { name, service, on, protocol, number: Number::Fixed(0), from: &[], why: "", metrics: None }
+    PortRule {
+        name,
+        service,
+        on,
+        protocol,
+        number: Number::Fixed(0),
+        from: &[],
+        why: "",
+        authentication: None,
+        metrics: None,
+    }
 }
 
 impl PortRule {
@@ -74,6 +88,10 @@ impl PortRule {
 
     pub(crate) const fn open(self, from: &'static [AllowedClients], why: &'static str) -> Self {
         Self { from, why, ..self }
+    }
+
+    pub(crate) const fn authenticated_by(self, method: &'static str) -> Self {
+        Self { authentication: Some(method), ..self }
     }
 
     /// Returns true if `[[firewall.restrict]]` applies to the port: it is open to whole networks, and is

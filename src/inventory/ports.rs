@@ -1,12 +1,12 @@
 //! Resolution of the port map for an inventory: the ports of each node, and the networks that may connect
 //! to them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-use super::firewall::FirewallRestrict;
+use super::firewall::{FirewallRestrict, LanScope};
 use super::host::Host;
 use super::port_map::{AllowedClients, Number, PortRule, member_port};
 use super::tables::Tables;
@@ -41,7 +41,7 @@ pub fn ports(tables: &Tables, host: &Host) -> Vec<Port> {
     rows.flat_map(|row| ports_of_row(tables, host, row)).collect()
 }
 
-fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
+pub(crate) fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
     let port = |number: u16, service: String| {
         let path = match row.number {
             Number::Ssh => format!("{}.port", host.path),
@@ -83,7 +83,7 @@ fn has_value(tables: &Tables, path: &str, value: &str) -> bool {
 
 /// Returns the networks that may connect to each port, by the name of the port's rule. The list is empty for
 /// a port that is only used locally.
-pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, Vec<String>> {
+pub(crate) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, Vec<String>> {
     let of = |row: &PortRule| -> Vec<String> {
         let mut all: Vec<String> = match tables.restriction(row) {
             Some(restriction) => restricted_sources(tables, hosts, row, restriction),
@@ -138,8 +138,33 @@ fn networks(tables: &Tables, hosts: &[Host], who: AllowedClients) -> Vec<String>
             let peers = hosts.iter().filter(|host| host.has(role));
             peers.map(|host| host.address.to_string()).collect()
         }
+        AllowedClients::Lan | AllowedClients::Clients => {
+            who.networks(tables).into_iter().flat_map(|network| lan_sources(tables, hosts, network)).collect()
+        }
         _ => who.networks(tables).iter().map(Cidr::to_string).collect(),
     }
+}
+
+/// Returns `network`, or the addresses of its nodes if it is a subnet that `firewall.lan` narrows to them.
+fn lan_sources(tables: &Tables, hosts: &[Host], network: Cidr) -> Vec<String> {
+    let is_narrowed = tables.firewall.enabled.on() && tables.firewall.lan == LanScope::Nodes;
+    if !is_narrowed || tables.lans().all(|lan| lan.subnet != network) {
+        return vec![network.to_string()];
+    }
+    hosts.iter().filter(|host| network.contains(host.address)).map(|host| host.address.to_string()).collect()
+}
+
+/// Parses an entry of [`reach`], which is a network or a single address.
+pub(crate) fn parse_source(source: &str) -> Option<Cidr> {
+    source.parse().ok().map(|address| Cidr::new(address, 32)).or_else(|| Cidr::parse(source).ok())
+}
+
+/// Returns the sources of all firewall rules that lie within `subnet`, as the rules spell them.
+pub(super) fn sources_within(tables: &Tables, hosts: &[Host], subnet: Cidr) -> BTreeSet<String> {
+    let firewall = &tables.firewall;
+    let listed = firewall.trust.iter().chain(firewall.allow.iter().filter_map(|rule| rule.from.as_ref()));
+    let all = reach(tables, hosts).into_values().flatten().chain(listed.map(Cidr::to_string));
+    all.filter(|source| parse_source(source).is_some_and(|source| subnet.includes(source))).collect()
 }
 
 impl AllowedClients {
@@ -148,7 +173,8 @@ impl AllowedClients {
     pub(crate) fn networks(self, tables: &Tables) -> Vec<Cidr> {
         match self {
             Self::Role(_) => Vec::new(),
-            Self::Operators => tables.firewall.ssh_from.clone(),
+            Self::SshUsers => tables.firewall.ssh_from.clone(),
+            Self::Operators => tables.firewall.admin_sources().to_vec(),
             Self::Clients => {
                 let rules = tables.postgres.hba.iter().filter(|rule| &*rule.method != "reject");
                 rules.filter_map(|rule| rule.address).chain(tables.postgres.allow.clone()).collect()

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use data_encoding::HEXLOWER;
@@ -32,6 +33,17 @@ pub struct LocalInputs {
     pub problems: Vec<Problem>,
     /// The paths on a node that the files depend on, each with the warning to print if no step manages it.
     pub needed_paths: Vec<(PathBuf, Problem)>,
+    pub listeners: Vec<LocalListener>,
+}
+
+/// A range of ports on which a service from a local file listens.
+#[derive(Debug, Clone)]
+pub struct LocalListener {
+    pub node: String,
+    pub service: String,
+    pub numbers: RangeInclusive<u16>,
+    pub protocol: String,
+    pub is_loopback: bool,
 }
 
 impl LocalInputs {

@@ -6,15 +6,16 @@ use clap::Args;
 
 use crate::inventory::{codes, nearest};
 
-/// Explain fault tolerance, tuning, an error code or an inventory key.
+/// Explain faults, ports, tuning, an error code or an inventory key.
 ///
 /// Only `explain tuning` connects to the nodes.
 #[derive(Debug, Args)]
 pub(crate) struct ExplainArgs {
-    /// `faults`, `data`, `tuning`, an error code, or a table or key of the inventory.
+    /// `faults`, `data`, `ports`, `tuning`, an error code, or a table or key of the inventory.
     ///
     /// `faults` shows which failures the cluster survives, how it recovers and how long that takes.
     /// `data` lists every data store with its nodes, copies, backup and possible loss.
+    /// `ports` lists every listening port, who may reach it and how it authenticates clients.
     /// `tuning` shows each node's memory budget and how its PostgreSQL parameters are derived. A
     /// code such as `HAC-E035` shows the rule behind an error or warning. A table or key such as
     /// `postgres.port` shows its purpose, type and default.
@@ -36,6 +37,8 @@ pub(crate) enum Topic {
     Faults,
     /// The data stores and their protection.
     Data,
+    /// The listening ports and their protection.
+    Ports,
     /// The derivation of the PostgreSQL parameters.
     Tuning,
     /// An error or warning code, and its description.
@@ -50,6 +53,9 @@ fn parse_topic(text: &str) -> Result<Topic, String> {
     }
     if text == "data" {
         return Ok(Topic::Data);
+    }
+    if text == "ports" {
+        return Ok(Topic::Ports);
     }
     if text == "tuning" {
         return Ok(Topic::Tuning);

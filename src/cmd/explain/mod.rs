@@ -1,8 +1,9 @@
 //! The `explain` command, which describes error codes, inventory keys and the cluster's fault
-//! tolerance, data and tuning. Only `explain tuning` connects to hosts.
+//! tolerance, data, ports and tuning. Only `explain tuning` connects to hosts.
 
 mod data;
 pub(crate) mod keys;
+mod ports;
 mod tuning;
 pub(crate) mod args;
 
@@ -41,6 +42,12 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit
             keys::explain_key_or_table(ui, globals, "data")?;
         }
         return data::explain_data(ui, &workspace);
+    }
+    if args.topic == Topic::Ports {
+        if workspace.inventory.declares("ports") {
+            keys::explain_key_or_table(ui, globals, "ports")?;
+        }
+        return ports::explain_ports(ui, &workspace);
     }
     if args.topic == Topic::Tuning {
         return tuning::explain_tuning(ui, &workspace);

@@ -13,6 +13,8 @@ use crate::secrets::age::check_recipient;
 /// Shows the SSH host keys and trusts those that you confirm. It then gathers facts from the nodes,
 /// finds a free address for the VIP, and writes the inventory. Nothing changes on any node. Run `plan`
 /// next to see what `apply` would do.
+///
+/// If a node has a public IPv4 address, the inventory enables the firewall.
 #[derive(Debug, Default, Args)]
 pub(crate) struct InitArgs {
     /// IPv4 addresses of the nodes, usually three; prompted for if omitted.

@@ -4,12 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use crate::cmd::preflight::public_addresses::public_address;
 use crate::cmd::runtime::block_on;
 use crate::component::patroni::operations::discovery;
 use crate::exec::probe_all;
 use crate::facts::release::OsRelease;
 use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
 use crate::inventory::product::postgres::existing::ExistingSettings;
+use crate::inventory::value::address::is_public;
 use crate::inventory::{Cidr, InventoryDraft};
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
@@ -17,7 +19,7 @@ use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 use crate::workspace::connection::connect;
 
-const NETWORK_PROBE: &str = "ip -o -4 addr show; ip -4 route show default";
+const NETWORK_PROBE: &str = "ip -o -4 addr show; ip -4 route show";
 /// The last octets that are tried first for the VIP, because DHCP servers rarely assign them.
 const PREFERRED_OCTETS: std::ops::RangeInclusive<u8> = 200..=209;
 /// The number of candidate addresses that are probed.
@@ -29,6 +31,8 @@ struct HostInfo {
     interface: String,
     subnet: Cidr,
     gateway: Option<Ipv4Addr>,
+    /// Whether the machine reaches the rest of the subnet through a router, as in many cloud networks.
+    is_routed: bool,
 }
 
 /// Probes the machines, records their network and a free VIP in `draft`, and returns their facts.
@@ -51,6 +55,12 @@ pub(crate) fn discover(
         }
         let network = record_network(draft, &observed.facts)?;
         draft.found = find_existing_primary(&observed.facts)?;
+        draft.has_public_address =
+            observed.facts.values().any(|facts| public_address(&facts.identity).is_some());
+        // The provider assigns the addresses of such a network, so an unused address is not available.
+        if network.is_routed || is_public(network.subnet.network()) {
+            return Ok(observed.facts);
+        }
         let candidates = vip_candidates(draft, &observed.facts);
         let addresses = candidates.iter().map(ToString::to_string).collect();
         let lan = Some(LanNeeds { interface: network.interface, addresses });
@@ -86,8 +96,12 @@ fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -
             "the nodes are in different subnets ({}, {}): the inventory was not written",
             network.subnet, other.subnet
         );
-        return Err(Failure::new(Reason::Usage, message)
-            .hint("a VIP requires a single LAN; for nodes in several LANs, write the inventory manually with [[site]]"));
+        let hint = if is_public(network.subnet.network()) {
+            "pass the nodes' addresses in a private network, or write the inventory manually with [wireguard] and [firewall]"
+        } else {
+            "a VIP requires a single LAN; for nodes in several LANs, write the inventory manually with [[site]]"
+        };
+        return Err(Failure::new(Reason::Usage, message).hint(hint));
     }
     (draft.subnet, draft.gateway) = (network.subnet, network.gateway);
     let first = facts.get(&draft.machines[0].name);
@@ -131,11 +145,30 @@ impl HostInfo {
             (assigned.parse() == Ok(address)).then_some((interface, Cidr::new(address, prefix.parse().ok()?)))
         };
         let (interface, subnet) = output.lines().find_map(row)?;
+        let is_routed = subnet.prefix() == 32;
+        let subnet = routed_subnet(output, &interface, address).filter(|_| is_routed).unwrap_or(subnet);
         let route = output
             .lines()
             .find_map(|line| line.strip_prefix("default via ")?.split(' ').next()?.parse().ok());
-        Some(Self { interface, subnet, gateway: route.filter(|gateway| subnet.contains(*gateway)) })
+        Some(Self {
+            interface,
+            subnet,
+            gateway: route.filter(|gateway| subnet.contains(*gateway)),
+            is_routed,
+        })
     }
+}
+
+/// Returns the smallest network around `address` that has a route on `interface`.
+fn routed_subnet(output: &str, interface: &str, address: Ipv4Addr) -> Option<Cidr> {
+    let destination = |line: &str| {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        words.windows(2).any(|pair| pair == ["dev", interface]).then(|| Cidr::parse(words[0]).ok())?
+    };
+    let networks = output.lines().filter_map(destination);
+    networks
+        .filter(|network| network.contains(address) && network.prefix() < 32)
+        .max_by_key(|network| network.prefix())
 }
 
 /// Returns candidate VIPs: addresses in the subnet that neither the gateway nor any of the machines
@@ -183,6 +216,22 @@ mod tests {
         );
         assert_eq!(network.gateway, Some(Ipv4Addr::new(192, 168, 15, 1)));
         assert_eq!(HostInfo::parse(output, Ipv4Addr::new(10, 0, 0, 1)), None);
+    }
+
+    #[test]
+    fn a_single_address_gets_its_subnet_from_the_routes() {
+        let output = "2: eth0    inet 203.0.113.9/32 scope global eth0\n\
+                    3: eth1    inet 10.4.0.2/32 scope global eth1\n\
+                    default via 192.0.2.1 dev eth0\n\
+                    10.4.0.0/16 via 10.4.0.1 dev eth1\n\
+                    10.4.0.1 dev eth1 scope link\n";
+        for (address, subnet) in [("10.4.0.2", "10.4.0.0/16"), ("203.0.113.9", "203.0.113.9/32")] {
+            let network = HostInfo::parse(output, address.parse().unwrap()).unwrap();
+            assert_eq!(
+                (&*network.subnet.to_string(), network.gateway, network.is_routed),
+                (subnet, None, true)
+            );
+        }
     }
 
     #[test]

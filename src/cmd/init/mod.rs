@@ -60,15 +60,28 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     write_inventory(file, &draft.text())?;
     let omitted: Vec<String> = draft.found.iter().flat_map(ExistingSettings::omitted_rules).collect();
     ui.json(
-        &json!({ "type": "inventory", "file": file, "recovery_key": key, "omitted_hba_rules": omitted }),
+        &json!({ "type": "inventory", "file": file, "recovery_key": key, "omitted_hba_rules": omitted, "firewall": draft.has_public_address }),
     )?;
     for rule in &omitted {
         ui.note(&format!("warning: `adopt` will drop the pg_hba.conf rule {rule}"));
     }
     ui.print(&format!("\n{table}\n{}\n", backup_advice(&draft, key.as_deref())))?;
+    ui.print(&network_advice(&draft))?;
     let next = next_step(&draft);
     ui.print_success(&format!("Wrote {}. Review it and edit it as needed.\n{next}", file.display()))?;
     Ok(Exit::Clean)
+}
+
+fn network_advice(draft: &InventoryDraft) -> String {
+    let firewall = draft.has_public_address.then_some(
+        "A node has a public address, so the inventory enables the firewall. If the nodes run other\n\
+         services, open their ports with [[firewall.allow]] before you apply.\n\n",
+    );
+    let vip = (draft.vip.is_none() && draft.all().count() > 1).then_some(
+        "The inventory has no VIP, because no address in this network is known to be available.\n\
+         Clients connect through HAProxy instead. To add a VIP, see `hacluster explain vip`.\n\n",
+    );
+    firewall.into_iter().chain(vip).collect()
 }
 
 fn next_step(draft: &InventoryDraft) -> String {
@@ -187,6 +200,7 @@ fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> Invento
         witness: named("witness", args.witness),
         nas: named("nas", args.nas),
         vip: None,
+        has_public_address: false,
         postgres: *Major::default(),
         recipient: operator_key::usable_public_key(),
         recovery_recipient: args.recovery_recipient.clone(),

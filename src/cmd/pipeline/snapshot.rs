@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use super::{data_loss, outdated_checkout};
 use crate::base::problem::Problems;
-use crate::cmd::preflight::{address_conflicts, checks, probe, requirements};
+use crate::cmd::preflight::{address_conflicts, checks, probe, public_addresses, requirements};
 use crate::component::app::image::tags;
 use crate::component::dr::operations::guards;
 use crate::component::postgres::systems::SystemCompatibility;
@@ -112,6 +112,7 @@ pub(crate) async fn take_snapshot(
         PlanSnapshot { observed, started_at, plan, left_out, effects, selection_text, contents, refusals };
     let mut reading = reading.select(workspace, &options.selection);
     reading.effects.extend(warnings);
+    reading.effects.extend(public_addresses::warnings(workspace, &reading.observed));
     run_preflight_checks(workspace, &mut reading, reached, sink).await;
     if reading.selected_changes().next().is_some() {
         let findings = Box::pin(outdated_checkout::examine(workspace, &reading.observed, &reached.ok)).await;

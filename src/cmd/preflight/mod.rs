@@ -10,5 +10,6 @@ pub(crate) mod checks;
 pub(crate) mod data_dirs;
 pub(crate) mod port_conflicts;
 pub(crate) mod probe;
+pub(crate) mod public_addresses;
 pub(crate) mod requirements;
 pub(crate) mod sysctl_overrides;

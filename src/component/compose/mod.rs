@@ -71,6 +71,7 @@ pub(crate) fn read_projects(request: &LocalRequest<'_>) -> LocalInputs {
                 None => problem,
             });
         }
+        inputs.listeners.extend(ports::listeners(&loaded));
         projects.push(loaded);
     }
     inputs

@@ -7,6 +7,7 @@ use super::service::PublishedPort;
 use super::table::LoadedProject;
 use crate::base::problem::Problem;
 use crate::inventory::{Catalog, Host, Inventory, Port, ports};
+use crate::playbook::LocalListener;
 
 /// The playbook `coolify` declares the ports of this file.
 const COOLIFY_FILE: &str = "coolify/compose.yaml.j2";
@@ -62,6 +63,21 @@ pub(super) fn conflicts(
         problems.push(if is_certain && !is_standby { problem } else { as_warning(problem) });
     }
     problems
+}
+
+/// Returns the ports that the project publishes on its node, or on its standby after a move.
+pub(super) fn listeners(loaded: &LoadedProject<'_>) -> Vec<LocalListener> {
+    let on_nodes = |(service, port): (&str, &PublishedPort)| -> Vec<LocalListener> {
+        let on_node = |node: &str| LocalListener {
+            node: node.to_owned(),
+            service: format!("{service} of the project {}", loaded.table.name()),
+            numbers: port.numbers.clone(),
+            protocol: port.protocol.clone(),
+            is_loopback: port.address.is_some_and(|address| address.is_loopback()),
+        };
+        loaded.table.nodes().into_iter().map(on_node).collect()
+    };
+    published_ports(loaded).into_iter().flat_map(on_nodes).collect()
 }
 
 fn published_ports<'p>(loaded: &'p LoadedProject<'_>) -> Vec<(&'p str, &'p PublishedPort)> {

@@ -25,8 +25,8 @@ use crate::inventory::Inventory;
 use crate::inventory::check::free::FreeAddresses;
 use crate::inventory::check::{
     acknowledged, addresses, certificates, cluster, commands, components, connections, destinations,
-    directories, external_secrets, failure_domains, firewall, jump, limits, logins, names, networks, ports,
-    references, sites, ssh_host, timing, tls, unused_keys, vip,
+    directories, exposure, external_secrets, failure_domains, firewall, jump, limits, logins, names,
+    networks, ports, references, sites, ssh_host, timing, tls, unused_keys, vip,
 };
 use crate::inventory::memory::invalid_reservations;
 
@@ -110,6 +110,8 @@ const RULES: &[Rule] = &[
     firewall::redundant_rules,
     firewall::empty_host_lists,
     firewall::ineffective_restrictions,
+    exposure::public_nodes,
+    exposure::shared_subnet,
     connections::blocked,
     destinations::unreachable,
     logins::refused,

@@ -3,23 +3,24 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use crate::inventory::{Cidr, Host, Inventory, Name, Transport};
+use crate::inventory::ports::parse_source;
+use crate::inventory::{Cidr, Host, Inventory, Name};
 
-pub(super) fn anyone() -> Cidr {
+pub(crate) fn anyone() -> Cidr {
     Cidr::new(Ipv4Addr::UNSPECIFIED, 0)
 }
 
 /// Returns true if one of `networks` contains all of `source`.
 pub(super) fn is_admitted(networks: &[Cidr], source: Cidr) -> bool {
-    networks.iter().any(|network| network.contains(source.network()) && network.contains(source.broadcast()))
+    networks.iter().any(|network| network.includes(source))
 }
 
-/// Returns the sources that may connect to a TCP port on all of `servers`. `managed` holds the sources that
+/// Returns the sources that may connect to a port on all of `servers`. `managed` holds the sources that
 /// the port map gives to the port.
-pub(super) fn admitted_sources(
+pub(crate) fn admitted_sources(
     inventory: &Inventory,
     managed: &[String],
-    port: u16,
+    (port, protocol): (u16, &str),
     servers: &[&Host],
 ) -> Vec<Cidr> {
     let firewall = &inventory.firewall;
@@ -30,9 +31,9 @@ pub(super) fn admitted_sources(
     let opened = firewall
         .allow
         .iter()
-        .filter(|rule| rule.port == port && rule.protocol == Transport::Tcp && is_on_servers(&rule.hosts));
+        .filter(|rule| rule.port == port && rule.protocol.as_str() == protocol && is_on_servers(&rule.hosts));
     (managed.iter())
-        .filter_map(|source| Cidr::parse(source).or_else(|_| Cidr::parse(&format!("{source}/32"))).ok())
+        .filter_map(|source| parse_source(source))
         .chain(firewall.trust.iter().copied())
         .chain(opened.map(|rule| rule.from.unwrap_or_else(anyone)))
         .collect()

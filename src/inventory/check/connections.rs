@@ -110,7 +110,8 @@ impl<'a> NetworkPath<'a> {
 
     fn firewall_warning(&self, reach: &BTreeMap<&str, Vec<String>>) -> Option<Problem> {
         let firewall = Some(&self.inventory.firewall).filter(|firewall| firewall.enabled.on())?;
-        let admitted = admitted_sources(self.inventory, reach.get(self.rule.name)?, self.port, &self.servers);
+        let admitted =
+            admitted_sources(self.inventory, reach.get(self.rule.name)?, (self.port, "tcp"), &self.servers);
         let rejected = self.rejected(&admitted, true);
         let restriction = self.inventory.restriction(self.rule);
         match firewall.restrict.iter().position(|one| restriction.is_some_and(|own| own.port == one.port)) {

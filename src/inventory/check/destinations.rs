@@ -70,7 +70,8 @@ fn firewall_warning(
     let (port, mut closed, mut sources) = (destination.port, Vec::new(), BTreeSet::new());
     for (server, service) in listeners.iter().filter(|(server, _)| is_filtered(inventory, server, port)) {
         let managed = service.as_ref().and_then(|service| reach.get(service.rule.name));
-        let admitted = admitted_sources(inventory, managed.map_or(&[], Vec::as_slice), port, &[*server]);
+        let admitted =
+            admitted_sources(inventory, managed.map_or(&[], Vec::as_slice), (port, "tcp"), &[*server]);
         let rejected = rejected_sources(&destination.origin, server, &admitted);
         closed.extend((!rejected.is_empty()).then(|| server.name.clone()));
         sources.extend(rejected);

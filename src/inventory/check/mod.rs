@@ -22,6 +22,7 @@ pub(crate) mod components;
 pub(crate) mod connections;
 pub(crate) mod destinations;
 pub(crate) mod directories;
+pub(crate) mod exposure;
 pub(crate) mod external_secrets;
 pub(crate) mod failure_domains;
 pub(crate) mod firewall;

@@ -118,7 +118,7 @@ pub(super) fn format_nodes(hosts: &[String]) -> String {
 
 /// The `NodePort` range. Kubernetes can assign any of these ports to a service, and then captures the
 /// traffic to that port.
-pub(super) const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
+pub(crate) const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
 
 pub(crate) fn in_node_port_range(inventory: &Inventory) -> Vec<Problem> {
     let mut taken: BTreeMap<String, (Port, Vec<String>)> = BTreeMap::new();

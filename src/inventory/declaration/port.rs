@@ -37,6 +37,7 @@ impl DeclarationParser<'_> {
             number,
             from: from.leak(),
             why: leak(&raw.description),
+            authentication: raw.auth.map(|method| leak(&method)),
             metrics: raw.metrics.map(|path| leak(&path)),
         })
     }

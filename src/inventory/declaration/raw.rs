@@ -83,6 +83,8 @@ pub(super) struct RawPort {
     #[serde(default)]
     pub(super) from: Vec<Text>,
     pub(super) description: String,
+    /// How the service authenticates its clients.
+    pub(super) auth: Option<String>,
     /// The name of the listening service, if it differs from the component's name.
     pub(super) service: Option<String>,
     /// The HTTP path at which the port serves Prometheus metrics.

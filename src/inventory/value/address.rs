@@ -39,6 +39,11 @@ impl Cidr {
         self.range().contains(address)
     }
 
+    /// Returns true if every address of `other` is in this network.
+    pub fn includes(self, other: Self) -> bool {
+        self.prefix <= other.prefix && self.contains(other.network)
+    }
+
     pub fn range(self) -> AddressRange {
         AddressRange { first: self.network, last: self.broadcast() }
     }
@@ -116,6 +121,21 @@ pub(crate) fn ip_network(text: &str) -> Result<String, InvalidValue> {
     }
     let message = format!("is {text:?}, which is not a network address because it has host bits set");
     Err(InvalidValue::new(CODE, message).correct(&format!("{network}/{bits}")))
+}
+
+/// Returns true if the address is outside the private, shared and local ranges. The documentation ranges count
+/// as public, because they stand for public addresses.
+pub(crate) fn is_public(address: impl Into<IpAddr>) -> bool {
+    match address.into().to_canonical() {
+        IpAddr::V4(address) => {
+            let is_reserved = matches!(
+                address.octets(),
+                [0 | 224.., ..] | [100, 64..=127, ..] | [192, 0, 0, _] | [198, 18 | 19, ..]
+            );
+            !(is_reserved || address.is_private() || address.is_loopback() || address.is_link_local())
+        }
+        IpAddr::V6(address) => (0x2000..0x4000).contains(&address.segments()[0]),
+    }
 }
 
 fn mask(prefix: u8) -> u32 {

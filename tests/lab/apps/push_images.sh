@@ -41,6 +41,6 @@ END
 
 for repository in $REPOSITORIES; do push "$repository" bin/serve 1.0 1.1 1.2 unhealthy crashing bad-migration; done
 # Stand-ins for Coolify's images.
-for image in coollabsio/coolify:4.3.11 coollabsio/coolify-realtime:1.0.17 library/postgres:15-alpine library/redis:7-alpine; do
+for image in coollabsio/coolify:4.3.10 coollabsio/coolify:4.3.11 coollabsio/coolify-realtime:1.0.17 library/postgres:15-alpine library/redis:7-alpine; do
     push "${image%:*}" docker-entrypoint.sh "${image#*:}"
 done

@@ -20,6 +20,7 @@ mod boot_order;
 mod s3_faults;
 mod disruption_budget;
 mod secret_canary;
+mod public_address;
 mod public_certificate;
 mod cgroup_v2;
 mod clients;
@@ -219,6 +220,7 @@ const OTHERS: &[&[Drill]] = &[
     members::DRILLS,
     mount_point::DRILLS,
     node_outage::DRILLS,
+    public_address::DRILLS,
     offsite::DRILLS,
     outputs::DRILLS,
     partition::DRILLS,

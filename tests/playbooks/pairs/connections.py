@@ -133,8 +133,18 @@ def can_log_in(cluster, source):
     return any(network_of(source).subnet_of(network_of(network)) for network in networks)
 
 
+def lan_sources(cluster, networks):
+    for network in networks:
+        if cluster.variables["firewall"]["lan"] == "nodes" and network in cluster.variables["computed"]["subnets"]:
+            addresses = (node.address for node in cluster.nodes)
+            yield from (address for address in addresses if network_of(address).subnet_of(network_of(network)))
+        else:
+            yield network
+
+
 def declared_sources(cluster, port):
     variables = cluster.variables
+    ssh_from, admin_from = variables["firewall"]["ssh_from"], variables["firewall"]["admin_from"]
     for clients in port["clients"]:
         if role := re.fullmatch(r'Role\("(.*)"\)', clients):
             yield from (node.address for node in cluster.with_role(role[1]))
@@ -143,9 +153,10 @@ def declared_sources(cluster, port):
         elif not is_restricted(cluster, port):
             yield from {
                 "Anyone": ["0.0.0.0/0"],
-                "Clients": variables["postgres"]["allow"],
-                "Lan": variables["computed"]["subnets"],
-                "Operators": variables["firewall"]["ssh_from"],
+                "Clients": lan_sources(cluster, variables["postgres"]["allow"]),
+                "Lan": lan_sources(cluster, variables["computed"]["subnets"]),
+                "Operators": ssh_from if admin_from is None else admin_from,
+                "SshUsers": ssh_from,
             }[clients]
 
 

@@ -6,6 +6,8 @@ from ipaddress import ip_network
 
 RULES = "/etc/hacluster-firewall.nft"
 ACCEPT = re.compile(
+    # Connections from overlay addresses arrive on the overlay's interface.
+    r'(?:iifname "(?:wg-hacluster|tailscale0)" )?'
     r"(?:ip saddr \{ (?P<sources>[^}]+) \} )?"
     r'(?:(?P<protocol>tcp|udp) dport (?P<port>\d+) |meta l4proto (?P<number>\d+) )?accept(?: comment ".*")?'
 )

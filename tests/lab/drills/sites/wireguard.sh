@@ -46,6 +46,17 @@ provision() {
     lab sh node1 '! ss -Hltn | grep 192.168.15.'
 }
 
+# An overlay address that arrives on the LAN interface is not admitted. SSH is open to anyone, which shows that
+# such packets reach the firewall.
+refuse_overlay_sources_on_the_lan() {
+    lab sh node1 'ip route add 10.90.0.251 dev host0'
+    lab sh nas 'ip address add 10.90.0.251/32 dev host0 && ip route add 192.168.15.101 dev host0 src 10.90.0.251'
+    lab sh nas 'timeout 5 bash -c "</dev/tcp/192.168.15.101/22"'
+    prints 124 '' lab sh nas 'timeout 5 bash -c "</dev/tcp/192.168.15.101/5432"'
+    lab sh nas 'ip address delete 10.90.0.251/32 dev host0'
+    lab sh node1 'ip route delete 10.90.0.251'
+}
+
 repair_drift() {
     prints 0 '' hacluster drift-check
     lab sh node2 'wg genkey | wg pubkey | xargs -I KEY wg set wg-hacluster peer KEY allowed-ips 10.90.0.77/32'
@@ -121,4 +132,5 @@ refuse_new_addresses() {
 
 run_steps 'a lock-out rolled back; keys rotated without a failover; an isolated primary and a late node rejoined' \
     declare_sites refuse_before_any_change roll_back_a_lockout stop_at_a_blocked_site provision repair_drift \
-    admit_a_client rotate_keys isolate_the_primary boot_with_a_late_overlay refuse_new_addresses
+    refuse_overlay_sources_on_the_lan admit_a_client rotate_keys \
+    isolate_the_primary boot_with_a_late_overlay refuse_new_addresses
