@@ -43,7 +43,7 @@ git clone -q . ../colleague
 # A change to the base file is explained by its line there, and reaches the node with an external secret.
 sed -i 's/192.0.2.1"/192.0.2.2"/' base.toml
 expect 0 "$ci" plan
-has 'network.gateway changed (base.toml:6)'
+has 'network.gateway changed (base.toml:7)'
 printf '%s\n' '[[secrets.external]]' 'name = "shop"' 'env = "SHOP"' >>production.toml
 mkdir templates
 echo "login {{ secret('shop') }}" >templates/shop.j2
