@@ -198,3 +198,49 @@ fn default_images_are_pinned_unless_they_come_from_archives() {
         assert_eq!(objects.matches("@sha256:").count(), pinned, "{setting}");
     }
 }
+
+/// Runs a script in a network namespace where eth0 has a leased address and a VIP, and returns its output.
+fn run_with_leased_address(script: &str, argument: &str) -> String {
+    let script = format!(
+        "ip link add eth0 type veth peer eth1
+        ip address add 192.168.15.101/24 dev eth0 metric 100 valid_lft 600 preferred_lft 600
+        ip address add 192.168.15.200/24 dev eth0
+        {script}"
+    );
+    let output = Command::new("unshare").args(["-rn", "sh", "-ec", &script, argument]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn a_leased_address_becomes_permanent_before_k3s_starts() {
+    let cluster = Cluster::from_inventory(example_inventory("cold-storage.toml"));
+    let drop_in = cluster.file_text("node1/file:/etc/systemd/system/k3s.service.d/pin-address.conf");
+    assert!(drop_in.contains("ExecStartPre=/usr/local/lib/k3s/pin-address 192.168.15.101\n"), "{drop_in}");
+    let script = cluster.file_text("node1/file:/usr/local/lib/k3s/pin-address");
+    let permanent =
+        run_with_leased_address("sh -c \"$0\" pin 192.168.15.101; ip address show permanent", &script);
+    assert!(permanent.contains("inet 192.168.15.101/24 metric 100 "), "{permanent}");
+    assert_eq!(
+        run_with_leased_address("sh -c \"$0\" pin 192.168.15.10 || echo refused", &script),
+        "refused\n"
+    );
+}
+
+#[test]
+fn a_flannel_tunnel_from_a_vip_is_drift() {
+    let cluster = Cluster::from_inventory(example_inventory("cold-storage.toml"));
+    let Kind::Unit(unit) = cluster.resolved_kind("node1/unit:k3s.service", |_| ()) else {
+        panic!("not a unit")
+    };
+    let check = &unit.live[0].command;
+    let with_tunnel = |source: &str| {
+        let script = format!(
+            "ip link add flannel.1 type vxlan id 1 local {source} dev eth0 dstport 8472; sh -c \"$0\""
+        );
+        run_with_leased_address(&script, check)
+    };
+    assert_eq!(run_with_leased_address("sh -c \"$0\"", check), "");
+    assert_eq!(with_tunnel("192.168.15.101"), "");
+    assert!(with_tunnel("192.168.15.200").contains("192.168.15.200"));
+}
