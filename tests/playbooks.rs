@@ -286,8 +286,10 @@ fn clock_and_watchdog_follow_the_facts() {
         !on_metal("node1/file:/etc/systemd/system/chrony.service.d/hacluster.conf").contains("Condition")
     );
     assert!(on_metal("node1/file:/etc/patroni/config.yml").contains("watchdog:\n  mode: automatic\n"));
+    let drop_in = on_metal("node1/file:/etc/systemd/system/patroni.service.d/hacluster.conf");
     assert!(
-        on_metal("node1/file:/etc/systemd/system/patroni.service.d/hacluster.conf").contains("/dev/watchdog")
+        drop_in.find("modprobe softdog nowayout=0").unwrap()
+            < drop_in.find("chown postgres /dev/watchdog").unwrap()
     );
 }
 

@@ -7,6 +7,7 @@ use crate::component::patroni::losses;
 use crate::component::patroni::operations::drill;
 use crate::inventory::Host;
 use crate::inventory::Inventory;
+use crate::inventory::product::postgres::Watchdog;
 use crate::plan::ObservedState;
 use crate::playbook::group::GroupId;
 use crate::report::error::{Failure, Reason};
@@ -32,6 +33,8 @@ pub(crate) struct DrillScenario<'w> {
     duration: u32,
     /// The delay in seconds between one target and the next.
     pub(crate) stagger: u32,
+    /// Whether Patroni arms a watchdog on the primary.
+    has_watchdog: bool,
 }
 
 impl<'w> DrillScenario<'w> {
@@ -63,7 +66,18 @@ impl<'w> DrillScenario<'w> {
             Fault::FillDisk => Some(2 * worst),
             _ => stays_writable(&workspace.inventory, leader, &targets).then_some(worst),
         };
-        Ok(Self { workspace, fault, leader, targets, max_downtime, duration: 2 * worst, stagger })
+        let has_watchdog = workspace.inventory.postgres.watchdog != Watchdog::Off
+            && observed.facts.get(&leader.name).is_some_and(|facts| facts.identity.watchdog);
+        Ok(Self {
+            workspace,
+            fault,
+            leader,
+            targets,
+            max_downtime,
+            duration: 2 * worst,
+            stagger,
+            has_watchdog,
+        })
     }
 
     pub(crate) fn target_names(&self) -> Vec<String> {
@@ -83,6 +97,9 @@ impl<'w> DrillScenario<'w> {
                     "will be cut off from the network, except for SSH, one every {STAGGER_SECONDS} s. All are reconnected after {} s",
                     self.isolation_seconds(0)
                 )
+            }
+            Fault::PauseLeader if self.has_watchdog => {
+                "will have Patroni and PostgreSQL frozen. Its watchdog will reset the machine, which stops all services there".to_owned()
             }
             Fault::PauseLeader => format!("will have Patroni and PostgreSQL frozen for {duration} s"),
             Fault::PauseEtcd => format!("will have etcd frozen for {duration} s"),
@@ -248,6 +265,23 @@ mod tests {
         assert_eq!(hit(Fault::KillTwo), ("node2 node1".to_owned(), Some(31)));
         assert_eq!(hit(Fault::PowerCut), ("node1 node2 node3 nas".to_owned(), None));
         assert_eq!(hit(Fault::IsolateNas), ("nas".to_owned(), Some(31)));
+    }
+
+    #[test]
+    fn the_prompt_announces_a_reset_by_the_watchdog() {
+        let announces_reset = |mode: &str, host_with_device: &str| {
+            let workspace =
+                workspace(&LAB.replace("[postgres]\n", &format!("[postgres]\nwatchdog = \"{mode}\"\n")));
+            let mut observed = observed(&workspace.hosts, &[]);
+            observed.facts.get_mut(host_with_device).unwrap().identity.watchdog = true;
+            DrillScenario::new(&workspace, &observed, Fault::PauseLeader)
+                .unwrap()
+                .describe()
+                .contains("reset")
+        };
+        assert!(announces_reset("automatic", "node2"));
+        assert!(!announces_reset("automatic", "node1"));
+        assert!(!announces_reset("off", "node2"));
     }
 
     #[test]

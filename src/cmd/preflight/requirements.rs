@@ -164,7 +164,7 @@ fn missing_watchdogs(workspace: &Workspace, observed: &ObservedState) -> Option<
         "`postgres.watchdog` is \"required\", but /dev/watchdog is missing on {}; Patroni never promotes a node without it",
         names.join(", ")
     );
-    let help = "load a watchdog kernel module such as softdog, or set watchdog = \"automatic\"";
+    let help = "run `modprobe softdog nowayout=0` there (after `apply`, the module is loaded at every boot), or set watchdog = \"automatic\"";
     Some(Problem::error(&location.source, "HAC-E052", location.span, message).help(help))
 }
 
