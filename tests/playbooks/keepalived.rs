@@ -32,6 +32,16 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         init_fail
     }
 
+    # A VIP that is added while a network manager has removed the node's address becomes the primary address,
+    # and thus the source of the node's traffic. This check releases the VIP until the node's address is first again.
+    vrrp_script database_address {
+        script "/bin/sh -c 'ip address show primary to 192.168.15.101 | grep -q . && exit 0; ip address show primary to 192.168.15.200 | grep -q . && exit 1; ip address show to 192.168.15.101 | grep -q .'"
+        interval 1
+        timeout 10
+        rise 1
+        fall 1
+    }
+
     vrrp_instance database {
         state BACKUP
         interface host0
@@ -47,14 +57,37 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
             192.168.15.103
             192.168.15.50
         }
+        promote_secondaries
         virtual_ipaddress {
             192.168.15.200/24 dev host0
         }
         track_script {
             pg_primary
+            database_address
         }
     }
     "#);
+}
+
+#[test]
+fn a_vip_is_released_if_it_displaces_the_nodes_address() {
+    let text = Cluster::lab().file_text("node1/file:/etc/keepalived/keepalived.conf");
+    let check = text.split('"').find(|part| part.starts_with("/bin/sh")).unwrap();
+    let setup =
+        "ip link add a type veth peer b; for last in $0; do ip address add 192.168.15.$last dev a; done";
+    for (addresses, may_hold_vip) in [
+        ("101/24", true),
+        ("101/24 200/24", true),
+        ("7/24 101/24 200/24", true),
+        ("101/32 200/24", true),
+        ("200/24 101/24", false),
+        ("200/24", false),
+        ("", false),
+    ] {
+        let arguments = ["-rn", "sh", "-ec", &format!("{setup}; {check}"), addresses];
+        let status = std::process::Command::new("unshare").args(arguments).status().unwrap();
+        assert_eq!(status.success(), may_hold_vip, "{addresses}");
+    }
 }
 
 #[test]
@@ -110,6 +143,16 @@ fn the_kubernetes_api_has_its_own_vip() {
         init_fail
     }
 
+    # A VIP that is added while a network manager has removed the node's address becomes the primary address,
+    # and thus the source of the node's traffic. This check releases the VIP until the node's address is first again.
+    vrrp_script kubernetes_address {
+        script "/bin/sh -c 'ip address show primary to 192.168.15.102 | grep -q . && exit 0; ip address show primary to 192.168.15.99 | grep -q . && exit 1; ip address show to 192.168.15.102 | grep -q .'"
+        interval 1
+        timeout 10
+        rise 1
+        fall 1
+    }
+
     vrrp_instance kubernetes {
         state BACKUP
         interface host0
@@ -122,11 +165,13 @@ fn the_kubernetes_api_has_its_own_vip() {
             192.168.15.101
             192.168.15.103
         }
+        promote_secondaries
         virtual_ipaddress {
             192.168.15.99/24 dev host0
         }
         track_script {
             k3s_ready
+            kubernetes_address
         }
     }
     "#);
