@@ -12,6 +12,7 @@ sub identity {
         map { "$_->[0]=" . first($_->[1]) . "\n" } ['hostname', '/proc/sys/kernel/hostname'],
         ['arch', '/proc/sys/kernel/arch'], ['machine_id', '/etc/machine-id'],
         ['boot_id', '/proc/sys/kernel/random/boot_id'], ['fence', "$state/fence"];
+    print map { /^btime (\d+)/ ? "booted_at=$1\n" : () } lines('/proc/stat');
     print "container=yes\n" if -e '/run/systemd/container';
     print "systemd=yes\n" if -d '/run/systemd/system';
     print "watchdog=yes\n" if -e '/dev/watchdog';

@@ -45,6 +45,10 @@ pub struct HostIdentity {
     /// The fencing counter, which is incremented each time the lock is acquired.
     #[serde(skip)]
     pub fence: u64,
+    /// The Unix time of the boot, by the host's present clock. An earlier start time of a service was recorded
+    /// before the clock was corrected.
+    #[serde(skip)]
+    pub booted_at: u64,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -101,7 +105,8 @@ impl HostIdentity {
     /// deeper or later mount overrides an earlier one.
     pub(super) fn add_mount(&mut self, row: &str) {
         let Some((point, options)) = row.split_once(' ') else { return };
-        let read_only = options.split(',').any(|option| option == "ro");
+        // After an error, ext4 remains `rw`. Linux 6.15 and later add one of the other two options.
+        let read_only = options.split(',').any(|option| matches!(option, "ro" | "emergency_ro" | "shutdown"));
         let is_under_mount = |path: &str| {
             point == "/"
                 || path.strip_prefix(point).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))

@@ -37,6 +37,7 @@ pub(super) fn parse_identity<'a>(rows: impl Iterator<Item = &'a str>) -> HostIde
             "running" => found.running = RunningBatch::parse(&value),
             "fence" => found.fence = value.parse().unwrap_or(0),
             "time" => found.time = value.parse().unwrap_or(0),
+            "booted_at" => found.booted_at = value.parse().unwrap_or(0),
             "container" => found.container = true,
             "systemd" => found.systemd = true,
             "watchdog" => found.watchdog = true,

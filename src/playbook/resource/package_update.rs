@@ -14,7 +14,7 @@ pub(crate) fn update_restart_reason(
     started: Option<u64>,
     host: &Facts,
 ) -> Option<String> {
-    let started = started?;
+    let started = started?.max(host.identity.booted_at);
     let is_newer = |name: &&String| {
         host.packages.get(*name).and_then(Fact::present).is_some_and(|p| is_unpacked_after(p, started, host))
     };

@@ -70,6 +70,7 @@ impl Unit {
     fn file_changed_since_load(&self, unit: &UnitFact, host: &Facts) -> Result<Option<String>, String> {
         let has_pending_restart = host.pending_restarts.contains_key(&self.full_name());
         let Some(loaded_at) = unit.state_changed_at.filter(|_| !has_pending_restart) else { return Ok(None) };
+        let loaded_at = loaded_at.max(host.identity.booted_at);
         let mut newest: Option<&(u64, String)> = None;
         for path in &self.config_files {
             match host.change_times.get(path) {
