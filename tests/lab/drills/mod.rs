@@ -23,6 +23,9 @@ mod secret_canary;
 mod public_address;
 mod public_certificate;
 mod cgroup_v2;
+mod leased_hosts;
+mod real_kernel;
+mod scenario;
 mod clients;
 mod components;
 mod confirmation;
@@ -165,6 +168,7 @@ const OTHERS: &[&[Drill]] = &[
     alter_system::DRILLS,
     apps::DRILLS,
     real_apps::DRILLS,
+    real_kernel::DRILLS,
     apt_lock::DRILLS,
     backup_copies::DRILLS,
     backup_faults::DRILLS,
@@ -213,6 +217,7 @@ const OTHERS: &[&[Drill]] = &[
     k3s_operations::DRILLS,
     killed::DRILLS,
     last_man_standing::DRILLS,
+    leased_hosts::DRILLS,
     lock::DRILLS,
     lockout::DRILLS,
     major_upgrade::DRILLS,

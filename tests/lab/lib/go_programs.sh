@@ -14,6 +14,13 @@ build_jaeger() {
     go build -o program github.com/jaegertracing/jaeger/cmd/jaeger
 }
 
+build_flannel_address() {
+    cp "$LAB/flannel/main.go" .
+    go mod init lab
+    go get github.com/flannel-io/flannel/pkg/ip@v0.28.4
+    go build -o program .
+}
+
 build_otelcol() {
     cp "$LAB/otelcol/main.go" .
     go mod init otelcol
@@ -39,8 +46,9 @@ build_tailscale() {
 # ensure_program NAME: prints the path of the program, and builds it first if necessary.
 ensure_program() {
     local recipe=build_${1//-/_} path one work=$IMAGES/program-building
-    [[ " victoria-logs jaeger otelcol tailscale " == *" $1 "* ]] || die "lab program: unknown program $1"
+    [[ " victoria-logs jaeger flannel-address otelcol tailscale " == *" $1 "* ]] || die "lab program: unknown program $1"
     path=$IMAGES/program-$1-$({ declare -f "$recipe"; [[ $1 != otelcol ]] || cat "$LAB/otelcol/main.go"
+        [[ $1 != flannel-address ]] || cat "$LAB/flannel/main.go"
         [[ $1 != tailscale ]] || cat "$LAB/tailscale/control.go"; } | sha256sum | cut -c1-16)
     mkdir -p "$IMAGES"
     exec {one}>"$IMAGES/program.lock"
