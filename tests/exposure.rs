@@ -36,18 +36,18 @@ fn rules(project: &TestProject) -> String {
 fn exposure_is_a_warning_until_the_inventory_chooses() {
     let ssh_host = "ssh_host = '198.51.100.N'";
     for (network, node_keys, tables, expected) in [
-        (PUBLIC, "", "", "HAC-W460"),
-        (PUBLIC, "", "[firewall]\nenabled = false", "HAC-W460"),
-        (PUBLIC, "", "[firewall]", "HAC-W461 HAC-W462"),
+        (PUBLIC, "", "", "HAC-W490"),
+        (PUBLIC, "", "[firewall]\nenabled = false", "HAC-W490"),
+        (PUBLIC, "", "[firewall]", "HAC-W491 HAC-W492"),
         (PUBLIC, "", CLOSED, ""),
         (PUBLIC, "", "[firewall]\nadmin_from = ['0.0.0.0/0']\nlan = 'subnet'", ""),
-        ("172.32.0", "", "", "HAC-W460"),
+        ("172.32.0", "", "", "HAC-W490"),
         ("100.64.0", "", "", ""),
         ("10.0.0", "", "[firewall]", ""),
         ("10.0.0", "ssh_host = 'fd00::N'", "", ""),
-        ("10.0.0", "ssh_host = '2001:db8::N'", "", "HAC-W460"),
-        ("10.0.0", ssh_host, "[wireguard]", "HAC-W460"),
-        ("10.0.0", ssh_host, "[firewall]", "HAC-W461"),
+        ("10.0.0", "ssh_host = '2001:db8::N'", "", "HAC-W490"),
+        ("10.0.0", ssh_host, "[wireguard]", "HAC-W490"),
+        ("10.0.0", ssh_host, "[firewall]", "HAC-W491"),
         ("10.0.0", ssh_host, "[firewall]\nssh_from = ['192.0.2.0/24']", ""),
     ] {
         let text = cluster(network, node_keys, &format!("{COOLIFY}{tables}"));

@@ -84,10 +84,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "image_digests": image_digests(tables),
         "dns_records": dns_records(tables),
         "with": roles.collect::<Map<_, _>>(),
-        "virtual_routers": virtual_routers(tables, hosts),
-        "overlay": Overlay::of(tables).map(|overlay| overlay.variables(tables)),
         "containers": Guest::all(tables).iter().map(Guest::variables).collect::<Vec<_>>(),
-        "reach": reach(tables, hosts),
         "s3_host": endpoint_authority(&tables.s3.endpoint),
         "step_timeout": tables.ssh.step_timeout.length().as_secs(),
         "ttl": postgres.ttl,
@@ -102,12 +99,8 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "quorum": votes.quorum(),
         "vote_margin": votes.margin(),
     });
-    if Overlay::of(tables).is_some() {
-        computed["overlay"]["sources"] = json!(sources_within(tables, hosts, tables.network.subnet));
-    }
     computed["restore_test_node"] = json!(restore_test_node(tables, hosts));
-    computed["provider_vips"] =
-        hosts.iter().map(|host| (host.name.clone(), to_json(&provider_vips(tables, host)))).collect();
+    add_networking(tables, hosts, &mut computed);
     add_database_objects(tables, &mut computed);
     add_applications(tables, hosts, &mut computed);
     computed
@@ -118,6 +111,18 @@ fn restore_test_node<'t>(tables: &'t Tables, hosts: &'t [Host]) -> Option<&'t st
     let backup_host = tables.setting("backup.host").and_then(Value::as_str);
     let members = hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str());
     members.rev().find(|name| Some(*name) != backup_host).or(backup_host)
+}
+
+/// Adds the VIPs, the overlay and the sources that the firewall admits.
+fn add_networking(tables: &Tables, hosts: &[Host], computed: &mut Value) {
+    computed["reach"] = json!(reach(tables, hosts));
+    computed["virtual_routers"] = virtual_routers(tables, hosts);
+    computed["provider_vips"] =
+        hosts.iter().map(|host| (host.name.clone(), to_json(&provider_vips(tables, host)))).collect();
+    computed["overlay"] = json!(Overlay::of(tables).map(|overlay| overlay.variables(tables)));
+    if Overlay::of(tables).is_some() {
+        computed["overlay"]["sources"] = json!(sources_within(tables, hosts, tables.network.subnet));
+    }
 }
 
 /// Adds the applications and their jobs, and the routes of the edge.

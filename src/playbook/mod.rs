@@ -34,8 +34,8 @@ pub mod expand;
 pub use alert_effect::Effect;
 pub use dashboard::{DASHBOARD_CODE, Dashboard};
 pub use data::{CopyMethod, DATA_BACKUP, DATA_CODE, DataDeclaration};
-pub use model::{Diagnosis, Experimental, Once, PackageList, Phase, Playbook, Step, StepKind};
 pub use local_inputs::{LocalFile, LocalInputs, LocalListener};
+pub use model::{Diagnosis, Experimental, Once, PackageList, Phase, Playbook, Step, StepKind};
 pub use monitoring::{Alert, MONITORING_CODE, Monitoring, Target};
 pub use output::OutputDeclaration;
 

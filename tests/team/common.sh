@@ -21,7 +21,7 @@ create_project() {
     mkdir playbooks
     printf '%s\n' '[playbook]' 'name = "base"' 'title = "example"' 'on = "base"' '[[step]]' 'name = "example"' \
         'file = { path = "/etc/example.conf", content = "gateway = {{ network.gateway }}\n", mode = "0600" }' >playbooks/base.toml
-    printf '%s\n' '[cluster]' 'name = "team"' 'ha = false' 'acknowledged_warnings = ["HAC-W460"]' \
+    printf '%s\n' '[cluster]' 'name = "team"' 'ha = false' 'acknowledged_warnings = ["HAC-W490"]' \
         '[network]' 'subnet = "192.0.2.0/24"' 'gateway = "192.0.2.1"' \
         '[etcd]' 'enabled = false' '[postgres]' 'enabled = false' \
         '[[node]]' 'name = "node1"' 'address = "192.0.2.11"' 'ssh_host = "127.0.0.1"' \

@@ -94,8 +94,7 @@ pub(super) async fn plan_and_apply(
     saved: Option<&SavedPlan>,
     confirm: Consent<'_>,
 ) -> Result<Exit, Failure> {
-    let start = Instant::now();
-    let reporter = Arc::new(Reporter::new(ui));
+    let (start, reporter) = (Instant::now(), Arc::new(Reporter::new(ui)));
     let reached =
         connect::connect_hosts(workspace, &snapshot::managed_host_names(workspace), &*reporter).await?;
     let probers = connect::probers_for(&reached);
@@ -128,16 +127,21 @@ pub(super) async fn plan_and_apply(
     let summary = apply.run().await.map_err(Failure::from);
     sink.flush();
     reporter.finish();
-    let mut summary = summary?;
-    likely_causes::append_likely_causes(&workspace.playbooks, &mut summary);
-    source_location::annotate_failed_steps(workspace, &mut summary);
-    ui.json(&run_report::json(&summary))?;
-    ui.print(&run_report::text(&summary, ui.paint()))?;
+    let summary = report_summary(ui, workspace, summary?)?;
     // A step may have failed because of an unreachable VIP, so the check also follows a failed run.
     if checks_vips && !summary.interrupted && !summary.aborted {
         vip_delivery::check(workspace, &probers).await?;
     }
     Ok(exit(&summary).max(partial))
+}
+
+/// Adds the likely causes and locations of failed steps to `summary`, and prints it.
+fn report_summary(ui: &Ui, workspace: &Workspace, mut summary: RunSummary) -> Result<RunSummary, Failure> {
+    likely_causes::append_likely_causes(&workspace.playbooks, &mut summary);
+    source_location::annotate_failed_steps(workspace, &mut summary);
+    ui.json(&run_report::json(&summary))?;
+    ui.print(&run_report::text(&summary, ui.paint()))?;
+    Ok(summary)
 }
 
 /// Returns the receiver of the run's progress events. It prints one line per component, unless the output is

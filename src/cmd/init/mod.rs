@@ -79,7 +79,7 @@ fn network_advice(draft: &InventoryDraft) -> String {
     );
     let vip = (draft.vip.is_none() && draft.all().count() > 1).then_some(
         "The inventory has no VIP, because no address in this network is known to be available.\n\
-         Clients connect through HAProxy instead. To add a VIP, see `hacluster explain vip`.\n\n",
+         Clients connect through HAProxy instead. To add a VIP, see `hacluster explain vip_provider`.\n\n",
     );
     firewall.into_iter().chain(vip).collect()
 }

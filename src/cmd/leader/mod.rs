@@ -88,17 +88,14 @@ async fn send_request(
     if let LeaderAction::Reinit(member) = action {
         check_data_directory(&hosts, member).await?;
     }
-    let entry = HistoryEntry::start(ui, workspace, &request.command);
     let started = Instant::now();
     if let LeaderAction::Switchover(_) = action {
-        let remarks = match hosts.announce_handover(GroupId::PATRONI, &leader).await {
-            Ok(remarks) => remarks,
-            Err(why) => return entry.finish(Err(Failure::new(Reason::Unsafe, why))),
-        };
-        for remark in remarks {
+        let remarks = hosts.announce_handover(GroupId::PATRONI, &leader).await;
+        for remark in remarks.map_err(|why| Failure::new(Reason::Unsafe, why))? {
             ui.print(&format!("{remark}\n"))?;
         }
     }
+    let entry = HistoryEntry::start(ui, workspace, &request.command);
     entry.finish(request.send(&hosts, &leader).await.map_err(|why| Failure::on_host(&leader, why.trim())))?;
     if let LeaderAction::Maintenance(command) = action {
         let members = workspace.names_with_role("patroni").into_iter();

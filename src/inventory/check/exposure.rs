@@ -64,7 +64,7 @@ fn missing_firewall(inventory: &Inventory, nodes: &[PublicNode<'_>]) -> Option<P
         "add [firewall] with admin_from = []"
     };
     let help = format!("{fix}; `hacluster explain ports` lists the exposed services");
-    Some(inventory.problem("HAC-W460", &first.path, message).warning().help(help))
+    Some(inventory.problem("HAC-W490", &first.path, message).warning().help(help))
 }
 
 fn open_admin_ports(inventory: &Inventory, nodes: &[PublicNode<'_>]) -> Option<Problem> {
@@ -80,7 +80,7 @@ fn open_admin_ports(inventory: &Inventory, nodes: &[PublicNode<'_>]) -> Option<P
     let message = format!("anyone on the Internet can connect to {}", services.join(", "));
     let help =
         "list your own networks in `firewall.admin_from`, or write admin_from = [] and use an SSH tunnel";
-    (!services.is_empty()).then(|| inventory.problem("HAC-W461", "firewall", message).warning().help(help))
+    (!services.is_empty()).then(|| inventory.problem("HAC-W491", "firewall", message).warning().help(help))
 }
 
 /// Warns if a public subnet counts as the LAN only by default.
@@ -98,5 +98,5 @@ pub(crate) fn shared_subnet(inventory: &Inventory) -> Vec<Problem> {
     let message =
         format!("the firewall treats every machine in the public network {} as the LAN", lan.subnet);
     let help = "write lan = \"nodes\" in [firewall], or lan = \"subnet\" if the whole network is yours";
-    vec![inventory.problem("HAC-W462", &format!("{}.subnet", lan.path), message).warning().help(help)]
+    vec![inventory.problem("HAC-W492", &format!("{}.subnet", lan.path), message).warning().help(help)]
 }

@@ -42,7 +42,7 @@ second_interface() {
     local -x HACLUSTER_FILE=private/cluster.toml
     prints 0 'enables the firewall' hacluster init 192.168.15.10{1,2,3} --accept-new
     sed -i '/^\[firewall\]/,/^$/d' "$HACLUSTER_FILE"
-    prints 0 HAC-W460 hacluster plan
+    prints 0 HAC-W490 hacluster plan
 }
 
 install() {
@@ -93,7 +93,7 @@ admit_operators() {
 without_firewall() {
     lab sh node3 systemctl stop site
     sed -i '/^\[*firewall/,/^$/d' "$HACLUSTER_FILE"
-    prints 0 HAC-W460 hacluster validate
+    prints 0 HAC-W490 hacluster validate
     lab sh node3 nft delete table inet hacluster
     scan_finds $NEIGHBOR node3 '22 2479 2480 5000 5001 5432 8000 8008 8404'
 }
