@@ -35,7 +35,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
     # A VIP that is added while a network manager has removed the node's address becomes the primary address,
     # and thus the source of the node's traffic. This check releases the VIP until the node's address is first again.
     vrrp_script database_address {
-        script "/bin/sh -c 'ip address show primary to 192.168.15.101 | grep -q . && exit 0; ip address show primary to 192.168.15.200 | grep -q . && exit 1; ip address show to 192.168.15.101 | grep -q .'"
+        script "/bin/sh -c 'ip address show primary to 192.168.15.101 | grep -q . && exit 0; ip address show primary to 192.168.15.200 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.101 | grep -q .'"
         interval 1
         timeout 10
         rise 1
@@ -74,12 +74,13 @@ fn a_vip_is_released_if_it_displaces_the_nodes_address() {
     let text = Cluster::lab().file_text("node1/file:/etc/keepalived/keepalived.conf");
     let check = text.split('"').find(|part| part.starts_with("/bin/sh")).unwrap();
     let setup =
-        "ip link add a type veth peer b; for last in $0; do ip address add 192.168.15.$last dev a; done";
+        "ip link add eth0 type veth; for last in $0; do ip address add 192.168.15.$last dev eth0; done";
     for (addresses, may_hold_vip) in [
         ("101/24", true),
         ("101/24 200/24", true),
         ("7/24 101/24 200/24", true),
         ("101/32 200/24", true),
+        ("7/24 101/24 200/32", true),
         ("200/24 101/24", false),
         ("200/24", false),
         ("", false),
@@ -146,7 +147,7 @@ fn the_kubernetes_api_has_its_own_vip() {
     # A VIP that is added while a network manager has removed the node's address becomes the primary address,
     # and thus the source of the node's traffic. This check releases the VIP until the node's address is first again.
     vrrp_script kubernetes_address {
-        script "/bin/sh -c 'ip address show primary to 192.168.15.102 | grep -q . && exit 0; ip address show primary to 192.168.15.99 | grep -q . && exit 1; ip address show to 192.168.15.102 | grep -q .'"
+        script "/bin/sh -c 'ip address show primary to 192.168.15.102 | grep -q . && exit 0; ip address show primary to 192.168.15.99 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.102 | grep -q .'"
         interval 1
         timeout 10
         rise 1
