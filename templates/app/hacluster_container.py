@@ -33,12 +33,15 @@ def mount_option(target: str, source: str, is_read_only: bool) -> str:
     """Returns the value of --mount for a directory of the node or for an NFS export."""
     if source.startswith("/"):
         fields = ["type=bind", f"source={source}"]
+        read_only = "readonly"
     else:
         server, export = source.split(":", 1)
-        options = ["type=nfs", f"device=:{export}", f"o=addr={server},nfsvers=4"]
+        options = ["type=nfs", f"device=:{export}", f"o=addr={server},nfsvers=4" + ",ro" * is_read_only]
         fields = ["type=volume", *(f"volume-opt={option}" for option in options)]
+        # Docker refuses `readonly` for an anonymous volume, and must not copy the image's files to a read-only mount.
+        read_only = "volume-nocopy"
     line = io.StringIO()
-    csv.writer(line, lineterminator="").writerow([*fields, f"target={target}", *["readonly"] * is_read_only])
+    csv.writer(line, lineterminator="").writerow([*fields, f"target={target}", *[read_only] * is_read_only])
     return f"--mount={line.getvalue()}"
 
 

@@ -163,6 +163,7 @@ nfs_volume() {
     prints 0 '/data nfs4 rw' in_container False cat /proc/mounts
     in_container False cp /busybox /data/upload
     on_guest cmp /usr/bin/busybox /srv/share/upload
+    prints 1 'Read-only file system' in_container True rm -f /data/upload
 }
 
 trap stop_guest EXIT
