@@ -439,3 +439,13 @@ pub fn explain(code: &str) -> Option<&'static str> {
 pub fn codes() -> impl Iterator<Item = (&'static str, &'static str)> {
     CODES.iter().copied()
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn each_code_has_one_meaning() {
+        for (code, text) in super::codes() {
+            assert_eq!(super::explain(code), Some(text), "{code}");
+        }
+    }
+}

@@ -88,15 +88,15 @@ async fn send_request(
     if let LeaderAction::Reinit(member) = action {
         check_data_directory(&hosts, member).await?;
     }
-    let started = Instant::now();
-    if let LeaderAction::Switchover(_) = action {
-        let remarks = hosts.announce_handover(GroupId::PATRONI, &leader).await;
-        for remark in remarks.map_err(|why| Failure::new(Reason::Unsafe, why))? {
-            ui.print(&format!("{remark}\n"))?;
-        }
-    }
     let entry = HistoryEntry::start(ui, workspace, &request.command);
-    entry.finish(request.send(&hosts, &leader).await.map_err(|why| Failure::on_host(&leader, why.trim())))?;
+    let started = Instant::now();
+    let sent = async {
+        if let LeaderAction::Switchover(_) = action {
+            announce_switchover(ui, &hosts, &leader).await?;
+        }
+        request.send(&hosts, &leader).await.map_err(|why| Failure::on_host(&leader, why.trim()))
+    };
+    entry.finish(sent.await)?;
     if let LeaderAction::Maintenance(command) = action {
         let members = workspace.names_with_role("patroni").into_iter();
         let members = members.filter(|name| reached.ok.contains_key(*name));
@@ -104,6 +104,14 @@ async fn send_request(
     }
     let seconds = started.elapsed().as_secs_f64();
     Ok(ui.print_success(&format!("{} ({seconds:.0} s)\n", request.success_message))?)
+}
+
+async fn announce_switchover(ui: &Ui, hosts: &LockedHosts, leader: &str) -> Result<(), Failure> {
+    let remarks = hosts.announce_handover(GroupId::PATRONI, leader).await;
+    for remark in remarks.map_err(|why| Failure::new(Reason::Unsafe, why))? {
+        ui.print(&format!("{remark}\n"))?;
+    }
+    Ok(())
 }
 
 /// Fails if Patroni would delete unrelated files along with the member's data directory.

@@ -21,7 +21,7 @@ const OMITTED_KEYS: [(&str, &str); 9] = [
     ("truenas", "ssh_host port user jump interface runs_on dataset snapshot_retention_days"),
     ("vip", "ingress edge kubernetes"),
     ("postgres", "watchdog tls_ca tls_certificate tls_key"),
-    ("firewall", "ssh_from restrict"),
+    ("firewall", "ssh_from admin_from lan restrict"),
     ("backup", "repository user offsite offsite_retention_days"),
     ("dumps", "offsite"),
 ];
