@@ -53,7 +53,7 @@ fn exposure_is_a_warning_until_the_inventory_chooses() {
         let text = cluster(network, node_keys, &format!("{COOLIFY}{tables}"));
         let inventory = inventory::parse("cluster.toml", text.as_bytes()).unwrap();
         let codes = inventory.warnings().iter().map(|warning| warning.code);
-        let mut codes: Vec<&str> = codes.filter(|code| code.starts_with("HAC-W46")).collect();
+        let mut codes: Vec<&str> = codes.filter(|code| code.starts_with("HAC-W49")).collect();
         codes.sort_unstable();
         assert_eq!(codes.join(" "), expected, "{text}");
     }

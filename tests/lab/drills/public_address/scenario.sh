@@ -50,7 +50,7 @@ install() {
     prints 0 'has no VIP' hacluster init $SUBNET.10{1,2,3} --accept-new
     lab sh node3 systemd-run -q --unit site python3 -m http.server -d /mnt 8080
     cat "$here/edge.toml" >>"$HACLUSTER_FILE"
-    [[ $(hacluster validate 2>&1) != *HAC-W46* ]]
+    [[ $(hacluster validate 2>&1) != *HAC-W49* ]]
     apply
     is_converged
     eventually prints 0 '' hacluster status
