@@ -35,7 +35,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
     # A VIP that is added while a network manager has removed the node's address becomes the primary address,
     # and thus the source of the node's traffic. This check releases the VIP until the node's address is first again.
     vrrp_script database_address {
-        script "/bin/sh -c 'ip address show primary to 192.168.15.101 | grep -q . && exit 0; ip address show primary to 192.168.15.200 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.101 | grep -q .'"
+        script "/bin/sh -c 'ip address show primary to 192.168.15.101 | grep -q . && exit 0; ip address show primary to 192.168.15.200/32 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.101 | grep -q .'"
         interval 1
         timeout 10
         rise 1
@@ -147,7 +147,7 @@ fn the_kubernetes_api_has_its_own_vip() {
     # A VIP that is added while a network manager has removed the node's address becomes the primary address,
     # and thus the source of the node's traffic. This check releases the VIP until the node's address is first again.
     vrrp_script kubernetes_address {
-        script "/bin/sh -c 'ip address show primary to 192.168.15.102 | grep -q . && exit 0; ip address show primary to 192.168.15.99 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.102 | grep -q .'"
+        script "/bin/sh -c 'ip address show primary to 192.168.15.102 | grep -q . && exit 0; ip address show primary to 192.168.15.99/32 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.102 | grep -q .'"
         interval 1
         timeout 10
         rise 1
