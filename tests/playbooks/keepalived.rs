@@ -131,51 +131,7 @@ fn the_kubernetes_api_has_its_own_vip() {
     let cluster = Cluster::from_inventory(super::example_inventory("lab-k3s.toml"));
     let text = cluster.file_text("node2/file:/etc/keepalived/keepalived.conf");
     let script = text.find("vrrp_script").unwrap();
-    insta::assert_snapshot!(&text[script..], @r#"
-    vrrp_script k3s_ready {
-        script "/usr/local/libexec/hacluster/k3s-ready"
-        # The script reads the K3s admin client key, which requires root.
-        user root
-        interval 1
-        timeout 3
-        rise 1
-        fall 2
-        # No weight is set, so a node whose check fails enters FAULT and never holds the VIP.
-        init_fail
-    }
-
-    # A VIP that is added while a network manager has removed the node's address becomes the primary address,
-    # and thus the source of the node's traffic. This check releases the VIP until the node's address is first again.
-    vrrp_script kubernetes_address {
-        script "/bin/sh -c 'ip address show primary to 192.168.15.102 | grep -q . && exit 0; ip address show primary to 192.168.15.99/32 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.102 | grep -q .'"
-        interval 1
-        timeout 10
-        rise 1
-        fall 1
-    }
-
-    vrrp_instance kubernetes {
-        state BACKUP
-        interface host0
-        virtual_router_id 99
-        priority 180
-        advert_int 1
-        nopreempt
-        unicast_src_ip 192.168.15.102
-        unicast_peer {
-            192.168.15.101
-            192.168.15.103
-        }
-        promote_secondaries
-        virtual_ipaddress {
-            192.168.15.99/24 dev host0
-        }
-        track_script {
-            k3s_ready
-            kubernetes_address
-        }
-    }
-    "#);
+    insta::assert_snapshot!(&text[script..]);
 }
 
 #[test]
