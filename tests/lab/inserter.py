@@ -22,12 +22,22 @@ TARGET += (
     " tcp_user_timeout=3000"
     " keepalives_idle=1 keepalives_interval=1 keepalives_count=2"
 )
+# The number of connections that stay open for later inserts.
+POOL_SIZE = 4 if os.environ.get("REUSE_CONNECTIONS") == "true" else 0
+pool = []
+
+
+def connect():
+    try:
+        return pool.pop()
+    except IndexError:
+        return psycopg2.connect(TARGET)
 
 
 def insert(number):
     start, asked = time.monotonic(), time.time()
     try:
-        link = psycopg2.connect(TARGET)
+        link, at = connect(), None
         try:
             link.autocommit = True
             cursor = link.cursor()
@@ -35,7 +45,10 @@ def insert(number):
             said = cursor.fetchone()[0] if cursor.description else 0
             at = time.time()
         finally:
-            link.close()
+            if at and len(pool) < POOL_SIZE:
+                pool.append(link)
+            else:
+                link.close()
     except psycopg2.Error:
         return
     if time.monotonic() - start < PATIENCE:

@@ -23,6 +23,7 @@ pub struct Workload {
     pub violations_query: &'static str,
     /// The timeout of one insert in seconds. An insert that is acknowledged later counts as failed.
     timeout_seconds: u32,
+    reuses_connections: bool,
 }
 
 const PLAIN_INSERTS: Workload = Workload {
@@ -30,6 +31,7 @@ const PLAIN_INSERTS: Workload = Workload {
     statement: "insert into drill (id) values (%(id)s)",
     violations_query: "select 0",
     timeout_seconds: 3,
+    reuses_connections: false,
 };
 
 /// The number of lists in the `history` table of the bank workload.
@@ -56,7 +58,7 @@ pub fn unix_time() -> f64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0.0, |d| d.as_secs_f64())
 }
 
-/// A background client that inserts a row every 100 ms, each over a new connection.
+/// A background client that inserts a row every 100 ms, by default over a new connection.
 #[derive(Debug)]
 pub struct Inserter {
     running: RunningCommand,
@@ -116,6 +118,16 @@ impl Inserter {
         Self::start_workload(stage, sql, Workload { timeout_seconds: 20, ..PLAIN_INSERTS })
     }
 
+    /// Like `start_with_long_timeout`, but keeps connections open, as most applications do. Ten logins a second
+    /// would take a third of a core.
+    pub fn start_pooled(stage: &Stage, sql: SqlClient) -> Result<Self> {
+        Self::start_workload(
+            stage,
+            sql,
+            Workload { timeout_seconds: 20, reuses_connections: true, ..PLAIN_INSERTS },
+        )
+    }
+
     fn start_workload(stage: &Stage, sql: SqlClient, workload: Workload) -> Result<Self> {
         // Retry the first write, because the VIP may be moving to a new leader, or writes may be
         // waiting for a standby that has just gone down.
@@ -144,6 +156,7 @@ impl Inserter {
             call.env("TARGET", sql.connection_string("verify-full")).env("PGPASSFILE", &sql.pgpass_file);
         let call =
             call.env("STATEMENT", workload.statement).env("PATIENCE", workload.timeout_seconds.to_string());
+        let call = call.env("REUSE_CONNECTIONS", workload.reuses_connections.to_string());
         let inserter = Self { running: call.start()?, sql, stop: StopFile(stop), acks_file };
         inserter.wait_acks(0.0, 10, seconds(20))?;
         Ok(inserter)

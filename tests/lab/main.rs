@@ -30,6 +30,7 @@ mod command;
 mod drills;
 mod fixture;
 mod history;
+mod https_load;
 mod inserter;
 mod internet;
 mod invariant_monitor;
@@ -104,12 +105,8 @@ fn main() {
         println!("{HELP}");
         return;
     }
-    if let [mode, cache_dir, times] = &args[..]
-        && mode == "contend"
-    {
-        let times = times.parse().unwrap_or(0);
-        lock_contention::main(cache_dir, times).unwrap_or_else(|error| exit_with_error(&error));
-        return;
+    if let Some(result) = run_client(&args) {
+        return result.unwrap_or_else(|error| exit_with_error(&error));
     }
     let names: Vec<String> = args.into_iter().filter(|a| !a.starts_with("--")).collect();
     let all = [drills::alone(), drills::shared(), drills::LAST.to_vec()].concat();
@@ -126,6 +123,19 @@ fn main() {
             Ok(false) => exit(1),
             Err(error) => exit_with_error(&error),
         }
+    }
+}
+
+/// Runs the client that `args` names, if any. Drills start this binary in the lab's network for that purpose.
+fn run_client(args: &[String]) -> Option<Result> {
+    match args {
+        [mode, cache_dir, times] if mode == "contend" => {
+            Some(lock_contention::main(cache_dir, times.parse().unwrap_or(0)))
+        }
+        [mode, stop_file, ca_file, address, name] if mode == https_load::MODE => {
+            Some(https_load::main(stop_file, ca_file, address, name))
+        }
+        _ => None,
     }
 }
 

@@ -75,7 +75,6 @@ pub fn coverage_problems(drills: &[Drill]) -> Vec<String> {
 /// Runs the drills of `plan`, and prints the results. Returns whether no drill failed.
 pub fn run_suite(mut plan: RunPlan) -> Result<bool> {
     let start = Instant::now();
-    let _priority = (Tier::of_run() != Tier::Quick).then(RaisedPriority::acquire);
     let mut results = std::mem::take(&mut plan.settled);
     if !plan.alone.is_empty() || !plan.shared.is_empty() || !plan.last.is_empty() {
         results.extend(run_in_labs(&plan)?);
@@ -94,8 +93,11 @@ pub fn run_suite(mut plan: RunPlan) -> Result<bool> {
 
 fn run_in_labs(plan: &RunPlan) -> Result<Vec<DrillResult>> {
     let mut stages = (0..plan.lab_count).map(Stage::new).collect::<Result<Vec<_>>>()?;
+    let priority = RaisedPriority::acquire();
     let mut results: Vec<_> =
         plan.alone.iter().map(|drill| run_if_time_is_left(&mut stages[0], *drill, plan)).collect();
+    // The other drills of the quick tier send too little load to need it.
+    let _priority = priority.filter(|_| Tier::of_run() != Tier::Quick);
     let queue = &Queue::new(plan.shared.clone());
     thread::scope(|scope| {
         let start = |stage| scope.spawn(move || run_lab(stage, queue, plan));

@@ -8,7 +8,8 @@ use crate::lab::seconds;
 const ISSUE_SCRIPT: &str = r#"set -e
 new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30"
 $new -subj "/CN=authority of $0" -keyout "$0-ca.key" -out "$0-ca.crt"
-$new -subj "/CN=$0" -keyout "$0.key" -out "$0.crt" -CA "$0-ca.crt" -CAkey "$0-ca.key" -addext "subjectAltName=$1""#;
+$new -subj "/CN=$0" -keyout "$0.key" -out "$0.crt" -CA "$0-ca.crt" -CAkey "$0-ca.key" -addext "subjectAltName=$1" \
+    -addext basicConstraints=CA:FALSE"#;
 
 /// The paths of a server certificate, its private key and its CA certificate.
 #[derive(Debug)]

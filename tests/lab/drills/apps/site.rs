@@ -2,10 +2,9 @@
 
 use std::fs;
 
-use serde::Deserialize;
-
 use crate::artifacts::Artifact;
 use crate::command::{Output, Result, TimedCommand, ensure, wait_for};
+use crate::https_load::{self, Load};
 use crate::inserter::StopFile;
 use crate::lab::{NODES, address, repository_root, seconds};
 use crate::operator_dir::read;
@@ -16,6 +15,9 @@ pub const EDGE_VIP: &str = "192.168.15.100";
 pub const TSIG_SECRET: &str = "bGFiIGtleSBmb3IgZHluYW1pYyB1cGRhdGVzIG9ubHk=";
 const TRAEFIK_VERSION: &str = "v3.7.1";
 const CLIENT_CA: &str = "client-ca.crt";
+/// A lab node has less than half a core, which it divides among threads instead of services. During a plan, the edge
+/// would get a third of the time that its handshakes need.
+const PRIORITIZE_EDGE: &str = "! pgrep -u edge || renice --priority -10 --user edge";
 
 /// An example inventory, and the values in it that the lab replaces.
 pub struct Site {
@@ -30,14 +32,6 @@ pub struct Site {
     /// The path of the application that uses the database, without a final slash.
     pub prefix: &'static str,
     pub database: &'static str,
-}
-
-/// The results of `load.py`.
-#[derive(Debug, Deserialize)]
-pub struct Load {
-    pub sent: usize,
-    pub failures: Vec<String>,
-    pub gap: f64,
 }
 
 pub fn apply(stage: &mut Stage) -> Result<Output> {
@@ -125,10 +119,11 @@ impl Site {
     pub fn under_load(&self, stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result) -> Result<Load> {
         let stop = StopFile(stage.workdir.path("stop-load"));
         let _ = fs::remove_file(&stop.0);
-        let paths =
-            [repository_root().join("tests/lab/apps/load.py"), stop.0.clone(), stage.workdir.path(CLIENT_CA)];
-        let [script, stop_file, ca] = paths.each_ref().map(|path| path.to_string_lossy());
-        let args = ["/usr/bin/python3", &script, &stop_file, &ca, EDGE_VIP, self.host_name];
+        stage.lab.on_all(&NODES, PRIORITIZE_EDGE)?;
+        let suite = std::env::current_exe().map_err(|error| error.to_string())?;
+        let paths = [suite, stop.0.clone(), stage.workdir.path(CLIENT_CA)];
+        let [suite, stop_file, ca] = paths.each_ref().map(|path| path.to_string_lossy());
+        let args = [&suite, https_load::MODE, &stop_file, &ca, EDGE_VIP, self.host_name];
         let running = stage.lab.in_network(seconds(960), &args).start()?;
         std::thread::sleep(seconds(3));
         let result = work(stage);

@@ -36,7 +36,7 @@ pub fn perform(stage: &mut Stage, model: &mut Model, step: &Step, primary: &str)
     if matches!(step, Step::Restore) {
         return restore(stage, model);
     }
-    let inserter = Inserter::start_with_long_timeout(stage, writer(stage)?)?;
+    let inserter = Inserter::start_pooled(stage, writer(stage)?)?;
     let started_at = unix_time();
     change_cluster(stage, model, step)?;
     wait_for_members(stage, model)?;
