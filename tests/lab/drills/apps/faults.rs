@@ -8,7 +8,7 @@ use crate::lab::{NODES, seconds};
 use crate::stage::Stage;
 
 /// The most requests that may be in flight on one node, at 50 requests a second.
-const MAX_IN_FLIGHT: usize = 5;
+pub(super) const MAX_IN_FLIGHT: usize = 5;
 
 pub(super) fn wait_until_healthy(stage: &mut Stage) -> Result {
     wait_for("a healthy cluster", seconds(240), seconds(3), || stage.expect(0, &["status"]).map(drop))

@@ -57,7 +57,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
-        expected: "an upgrade from 0.2.0 fails no request, restarts neither the application nor PostgreSQL, and keeps the lock file, the monitoring and the backups",
+        expected: "an upgrade from 0.2.0 fails only requests in flight when Traefik restarts, restarts neither the application nor PostgreSQL, and keeps the lock file, the monitoring and the backups",
         run: upgrade::from_0_2_0,
     },
     Drill {

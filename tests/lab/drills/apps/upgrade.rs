@@ -2,6 +2,7 @@
 
 use super::site::{self, Site, apply};
 use super::{TWO_SERVERS, deploy_tools, edge, faults, operations, releases};
+use crate::bucket::S3Server;
 use crate::command::{Result, ensure};
 use crate::drills::releases::{RELEASE_0_2_0, with_release};
 use crate::operator_dir::read;
@@ -12,6 +13,9 @@ const SITE: Site = Site { file: "tests/compat/9009f3a2/inventories/two-servers.t
 
 /// The files that the upgrade must leave as the earlier release wrote or read them.
 const KEPT_FILES: [&str; 2] = ["cluster.toml", "cluster.lock"];
+
+/// The line with which `docs/upgrading.md` postpones Traefik's restart, which closes its connections.
+const AVOID_RESTART: &str = "upload_timeout = 60\n";
 
 /// The state that an upgrade must not change.
 #[derive(Debug, PartialEq, Eq)]
@@ -39,26 +43,31 @@ impl Unchanged {
     }
 }
 
+fn install(stage: &mut Stage) -> Result<S3Server> {
+    SITE.prepare_with_edge(stage)?;
+    let bucket = operations::prepare(stage)?;
+    site::supply_traefik(stage)?;
+    deploy_tools::use_coolify_stand_in(stage)?;
+    apply(stage)?;
+    SITE.wait_for_page(stage, &SITE.database_page("write"), "row ")?;
+    operations::wait_for_series(stage, "min(up) == 1")?;
+    faults::wait_until_healthy(stage)?;
+    stage.expect_converged()?;
+    Ok(bucket)
+}
+
 pub(super) fn from_0_2_0(stage: &mut Stage) -> Result<String> {
-    let _bucket = with_release(stage, RELEASE_0_2_0, |stage| {
-        SITE.prepare_with_edge(stage)?;
-        let bucket = operations::prepare(stage)?;
-        site::supply_traefik(stage)?;
-        deploy_tools::use_coolify_stand_in(stage)?;
-        apply(stage)?;
-        SITE.wait_for_page(stage, &SITE.database_page("write"), "row ")?;
-        operations::wait_for_series(stage, "min(up) == 1")?;
-        faults::wait_until_healthy(stage)?;
-        stage.expect_converged()?;
-        Ok(bucket)
-    })?;
+    let _bucket = with_release(stage, RELEASE_0_2_0, install)?;
     let (before, secrets) = (Unchanged::observe(stage)?, stage.secrets()?);
 
     // The new release operates the cluster before its first apply, and mistakes none of its changes for drift.
     stage.expect(0, &["validate"])?;
     stage.expect(0, &["status"])?;
     stage.expect(3, &["drift-check"])?;
+    stage.workdir.edit("[edge]\n", &format!("[edge]\n{AVOID_RESTART}"))?;
     let requests = SITE.without_failures(stage, |stage| apply(stage).map(drop))?;
+    stage.workdir.edit(AVOID_RESTART, "")?;
+    let closed = SITE.under_load(stage, |stage| apply(stage).map(drop))?.failures;
     faults::wait_until_healthy(stage)?;
     let (after, new_secrets) = (Unchanged::observe(stage)?, stage.secrets()?);
     ensure!(after == before, "before the upgrade: {before:?}\nafter it: {after:?}");
@@ -74,5 +83,10 @@ pub(super) fn from_0_2_0(stage: &mut Stage) -> Result<String> {
     let released = SITE.without_failures(stage, |stage| releases::check_release(stage, &SITE, "web"))?;
     SITE.wait_for_page(stage, "/", "1.1")?;
     stage.expect_converged()?;
-    Ok(format!("0 of {requests} requests failed in the upgrade, and 0 of {released} in the next release"))
+    // The VIP can leave each of the two edge nodes.
+    ensure!(closed.len() <= 2 * faults::MAX_IN_FLIGHT, "Traefik's restart failed these requests: {closed:?}");
+    Ok(format!(
+        "0 of {requests} requests failed in the upgrade, {} in Traefik's restart, and 0 of {released} in the next release",
+        closed.len()
+    ))
 }
