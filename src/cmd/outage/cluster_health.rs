@@ -74,7 +74,8 @@ impl<'a> ClusterHealth<'a> {
         for needs in needs.values_mut() {
             needs.queries.insert(running_backups::query());
         }
-        let observed = connect::observe(workspace, probers, &needs, &()).await?;
+        let observe = async || connect::observe(workspace, probers, &needs, &()).await;
+        let observed = status::observe_with_retry(workspace, observe).await?;
         if !kind.is_reboot() {
             return Ok(Self::new(workspace, observed));
         }

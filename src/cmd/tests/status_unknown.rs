@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::status::{member_status, observed, three_node_workspace};
-use crate::cmd::status::{build_status, complete_status, timed_out_checks};
+use crate::cmd::status::{build_status, complete_status, observe_with_retry, timed_out_checks};
 use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::patroni::{self, PatroniEndpoint, PatroniFact};
 use crate::facts::services::peers::PeerFact;
@@ -202,6 +202,19 @@ fn members_whose_check_timed_out_are_unknown() {
         let text = status.text(OutputStyle::default());
         assert!(!["DOWN", "none", "lost"].iter().any(|verdict| text.contains(verdict)), "{text}");
         assert_eq!(timed_out_checks(&found, &status).count(), 2 * hosts.len());
+    }
+}
+
+#[tokio::test]
+async fn only_a_timeout_is_probed_again_and_only_once() {
+    for (curl_status, expected) in [(28, 2), (7, 1)] {
+        let mut probes = 0;
+        let observe = async || {
+            probes += 1;
+            Ok(with_failed_requests(&["n1"], curl_status))
+        };
+        observe_with_retry(&three_node_workspace(), observe).await.unwrap();
+        assert_eq!(probes, expected);
     }
 }
 
