@@ -1,7 +1,11 @@
 //! The arguments and help text of `logs`.
 
+use std::io::{IsTerminal as _, stdout};
+
 use clap::Args;
 
+use super::condenser::Rules;
+use super::priority::Priority;
 use crate::base::duration;
 use crate::component::pgbackrest::TargetTime;
 
@@ -37,6 +41,31 @@ pub(crate) struct LogOptions {
     /// Keep printing new entries until interrupted, also across reboots.
     #[arg(long)]
     pub(crate) follow: bool,
+    /// Show only entries of this priority or a higher one; searches the last hour without --since.
+    #[arg(long, value_name = "LEVEL")]
+    priority: Option<Priority>,
+    /// Show only entries that contain one of these texts, in any case; searches the last hour without --since.
+    #[arg(long, value_name = "TEXT")]
+    grep: Vec<String>,
+    /// Shorten tracebacks and repeated messages [default: on a terminal, without --json].
+    #[arg(long, conflicts_with = "no_fold")]
+    fold: bool,
+    /// Show tracebacks and repeated messages in full.
+    #[arg(long)]
+    no_fold: bool,
+}
+
+impl LogOptions {
+    pub(super) fn rules(&self, is_json: bool) -> Rules {
+        let should_fold = self.fold || (!self.no_fold && !is_json && stdout().is_terminal());
+        Rules {
+            priority: self.priority,
+            texts: self.grep.iter().map(|text| text.to_lowercase()).collect(),
+            folds_tracebacks: should_fold,
+            // A live log would seem to have stopped while a message repeats.
+            folds_repeats: should_fold && !self.follow,
+        }
+    }
 }
 
 /// Parses a time. A duration counts back from now, a date means midnight, and a time of day means today.

@@ -7,7 +7,7 @@ use serde_json::Value;
 /// The journal fields that `LogEntry::parse` reads, besides the cursor and the time.
 pub(super) const FIELDS: &str = "MESSAGE,PRIORITY,UNIT,_SYSTEMD_UNIT,SYSLOG_IDENTIFIER";
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct LogEntry {
     pub host: String,
     /// The entry's position in its journal.

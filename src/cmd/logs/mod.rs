@@ -2,10 +2,13 @@
 //!
 //! `units` translates components into systemd units. A `JournalReader` fetches one node's entries page by
 //! page with read-only probes, so memory use does not grow with the size of a journal. `--follow` keeps
-//! polling from the last entry, which also bridges reboots and lost connections.
+//! polling from the last entry, which also bridges reboots and lost connections. A `Condenser` filters and
+//! folds the merged entries.
 
+mod condenser;
 mod entry;
 mod journal_reader;
+mod priority;
 mod units;
 pub(crate) mod args;
 
@@ -31,10 +34,13 @@ use crate::workspace::connection::targets::ssh_targets;
 use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
+use condenser::Condenser;
 use entry::LogEntry;
 use journal_reader::{JournalFilter, JournalReader};
 
 const DEFAULT_LINES: usize = 100;
+/// The period that a filter searches without `--since`.
+const SEARCH_PERIOD: Duration = Duration::from_hours(1);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum time for which `--follow` holds an entry back, so that other nodes can deliver earlier entries.
 const REORDER_DELAY: Duration = Duration::from_millis(1500);
@@ -48,13 +54,10 @@ pub(super) fn run(
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::IfReadable)?;
     let usage = |message: String| Failure::new(Reason::Usage, message);
     let zone = cluster_zone(workspace.inventory.cluster.timezone.as_deref()).map_err(usage)?;
-    let resolve = |time: &TargetTime| time.resolve(&zone, Timestamp::now()).map_err(usage);
-    let since = args.since.as_ref().map(resolve).transpose()?;
-    let until = args.until.as_ref().map(resolve).transpose()?;
-    if since.zip(until).is_some_and(|(since, until)| since > until) {
-        return Err(usage("--since is later than --until".to_owned()));
-    }
-    let lines = args.lines.or(since.is_none().then_some(DEFAULT_LINES));
+    let rules = args.rules(ui.is_json());
+    let [since, until] = period(args, &zone, rules.has_filter()).map_err(usage)?;
+    let lines = args.lines.or(args.since.is_none().then_some(DEFAULT_LINES));
+    let lines_per_node = lines.filter(|_| !rules.has_filter());
     let selection =
         Selection::new(Selector { on: args.on.clone(), ..Selector::default() }, &workspace.hosts)?;
     let mut sources = units::log_sources(&workspace, components)?;
@@ -63,11 +66,12 @@ pub(super) fn run(
     let host_width = names.iter().map(|name| name.len()).max();
     let host_width =
         host_width.ok_or_else(|| usage("none of the selected nodes runs these components".to_owned()))?;
-    let timeline = Timeline { ui, workspace: &workspace, zone, host_width };
+    let condenser = RefCell::new(Condenser::new(rules));
+    let timeline = Timeline { ui, workspace: &workspace, zone, host_width, condenser };
     block_on(async {
         let (mut readers, targets) = (Vec::new(), ssh_targets(&workspace, &names).await?);
         for (host, source) in sources {
-            let filter = JournalFilter { source, since, until, lines };
+            let filter = JournalFilter { source, since, until, lines: lines_per_node };
             let target = targets.iter().find(|target| target.name == host).cloned();
             readers.extend(target.map(|target| JournalReader::new(target, filter)));
         }
@@ -79,12 +83,26 @@ pub(super) fn run(
     })?
 }
 
+/// Returns the start and the end of the period to read.
+fn period(args: &LogOptions, zone: &TimeZone, is_search: bool) -> Result<[Option<Timestamp>; 2], String> {
+    let now = Timestamp::now();
+    let resolve = |time: &TargetTime| time.resolve(zone, now);
+    let since = args.since.as_ref().map(resolve).transpose()?;
+    let until = args.until.as_ref().map(resolve).transpose()?;
+    if since.zip(until).is_some_and(|(since, until)| since > until) {
+        return Err("--since is later than --until".to_owned());
+    }
+    let search_start = until.unwrap_or(now).checked_sub(SEARCH_PERIOD).ok().filter(|_| is_search);
+    Ok([since.or(search_start), until])
+}
+
 /// Prints the entries of several nodes in the order of their timestamps.
 struct Timeline<'a> {
     ui: &'a Ui,
     workspace: &'a Workspace,
     zone: TimeZone,
     host_width: usize,
+    condenser: RefCell<Condenser>,
 }
 
 impl Timeline<'_> {
@@ -96,17 +114,19 @@ impl Timeline<'_> {
     ) -> Result<(), Failure> {
         let mut pages = try_join_all(readers.iter_mut().map(|reader| self.read_page(reader))).await?;
         let mut last_entries = VecDeque::new();
+        let mut show = |entries: Vec<LogEntry>| {
+            let Some(lines) = lines else { return entries.iter().try_for_each(|entry| self.print(entry)) };
+            last_entries.extend(entries);
+            last_entries.drain(..last_entries.len().saturating_sub(lines));
+            Ok(())
+        };
         while let Some((index, entry)) = pop_earliest(&mut pages) {
-            if let Some(lines) = lines {
-                last_entries.push_back(entry);
-                last_entries.drain(..last_entries.len().saturating_sub(lines));
-            } else {
-                self.print(&entry)?;
-            }
+            show(self.condense(entry))?;
             if pages[index].is_empty() && readers[index].has_more() {
                 pages[index] = self.read_page(&mut readers[index]).await?;
             }
         }
+        show(self.condenser.borrow_mut().finish())?;
         last_entries.iter().try_for_each(|entry| self.print(entry))
     }
 
@@ -139,7 +159,10 @@ impl Timeline<'_> {
             let mut pending = pending.borrow_mut();
             pending.sort_by_key(|entry| entry.time);
             let due = pending.partition_point(|entry| Some(entry.time) <= newest);
-            pending.drain(..due).try_for_each(|entry| self.print(&entry))?;
+            pending
+                .drain(..due)
+                .flat_map(|entry| self.condense(entry))
+                .try_for_each(|entry| self.print(&entry))?;
         }
     }
 
@@ -158,9 +181,14 @@ impl Timeline<'_> {
         Ok(page.unwrap_or_default())
     }
 
+    /// Redacts first, so that a filter cannot reveal a secret.
+    fn condense(&self, mut entry: LogEntry) -> Vec<LogEntry> {
+        entry.message = redact_text(&self.workspace.mask.redact(&entry.message));
+        self.condenser.borrow_mut().push(entry)
+    }
+
     fn print(&self, entry: &LogEntry) -> Result<(), Failure> {
-        let LogEntry { host, unit, priority, .. } = entry;
-        let message = redact_text(&self.workspace.mask.redact(&entry.message));
+        let LogEntry { host, unit, priority, message, .. } = entry;
         self.ui.json(&json!({
             "type": "log", "time": format!("{:.6}", entry.time), "host": host, "unit": unit,
             "priority": priority, "message": message,
@@ -170,7 +198,7 @@ impl Timeline<'_> {
         let (time, host) = (paint.dim(&time), paint.cyan(&format!("{host:width$}")));
         let unit = sanitize_line(unit.trim_end_matches(".service"));
         let format_line = |line| format!("{time} {host} {unit}: {line}\n");
-        Ok(self.ui.print(&sanitize_text(&message).lines().map(format_line).collect::<String>())?)
+        Ok(self.ui.print(&sanitize_text(message).lines().map(format_line).collect::<String>())?)
     }
 }
 
