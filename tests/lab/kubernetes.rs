@@ -60,9 +60,9 @@ pub fn servers(stage: &Stage) -> Result<Vec<Artifact>> {
 }
 
 /// Installs the upstream Kubernetes programs on the nodes, and returns the directory in which the
-/// lab caches them. The long timeout allows for the first download.
+/// lab caches them. The long timeout allows for the first download and build.
 fn install_programs(stage: &Stage) -> Result<PathBuf> {
-    let installed = stage.lab.run(seconds(900), &[&["kubernetes"][..], &NODES].concat())?;
+    let installed = stage.lab.run(seconds(3600), &[&["kubernetes"][..], &NODES].concat())?;
     Ok(PathBuf::from(installed.stdout.trim()))
 }
 
@@ -95,6 +95,17 @@ pub fn bundle_lab_images(stage: &Stage, images: &[(&str, &str)]) -> Result {
         let name = format!("{}.x86_64.tar", image.replace('/', "+").replace(':', "="));
         std::fs::copy(cache.join(archive), bundle.join(name)).map(drop).map_err(|e| format!("{archive}: {e}"))
     })
+}
+
+/// Adds MetalLB's images, and the manifest that the built-in playbook pins, to the operator's offline bundle.
+pub fn bundle_metallb(stage: &Stage) -> Result {
+    let images = [
+        ("quay.io/metallb/controller:v0.16.1", "metallb-controller.tar"),
+        ("quay.io/metallb/speaker:v0.16.1", "metallb-speaker.tar"),
+    ];
+    bundle_lab_images(stage, &images)?;
+    let manifest = install_programs(stage)?.join("metallb-native.yaml");
+    Artifact::from_file("manifest", "v0.16.1", &manifest)?.add_to_bundle(&stage.workdir)
 }
 
 /// Writes an operator playbook that is the built-in K3s playbook with `servers` as its pinned

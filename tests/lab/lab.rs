@@ -178,7 +178,7 @@ impl Lab {
             journalctl --no-pager -q -o short-precise -n 15 -u patroni
             journalctl --no-pager -q -o short-precise -n 8 -u keepalived
             journalctl --no-pager -q -o short-precise -n 15 -u k3s
-            journalctl --no-pager -q -o short-precise -n 8 -u lab-speaker
+            tail -qn 8 /var/log/pods/metallb-system_speaker-*/speaker/*.log 2>/dev/null
             timeout 8 kubectl events -A --types=Warning | tail -n 12
             systemctl --failed --no-legend --plain | sed 's/^/failed unit: /'";
         let script = format!("{{ {script}; }} 2>/dev/null | cut -c-240");

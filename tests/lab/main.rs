@@ -40,7 +40,6 @@ mod kubernetes;
 mod lab;
 mod lock_contention;
 mod matrix;
-mod metallb;
 mod observed;
 mod operator;
 mod operator_dir;

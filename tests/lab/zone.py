@@ -16,8 +16,9 @@ from urllib.parse import parse_qsl, urlsplit
 
 ADDRESS, CERT, KEY, AUTHORITY = sys.argv[1:]
 ZONE = "ailakshya.in"
-HERE = {f"ns.{ZONE}", "api.cloudflare.com", "acme-v02.api.letsencrypt.org"}
-A, NS, SOA, TXT = 1, 2, 6, 16
+REGIONS = ["region1.v2.argotunnel.com", "region2.v2.argotunnel.com"]
+HERE = {f"ns.{ZONE}", "api.cloudflare.com", "acme-v02.api.letsencrypt.org", *REGIONS}
+A, NS, SOA, TXT, SRV = 1, 2, 6, 16, 33
 records, numbers = {}, itertools.count(1)
 
 
@@ -34,6 +35,8 @@ def found(name, kind):
     """Data of the records that answer a question: RFC 1035, 3.3."""
     if kind == A and name in HERE:
         return [socket.inet_aton(ADDRESS)]
+    if (kind, name) == (SRV, "_v2-origintunneld._tcp.argotunnel.com"):
+        return [struct.pack("!3H", 1, 1, 7844) + labels(region) for region in REGIONS]
     if name == ZONE:
         return {NS: [labels(f"ns.{ZONE}")], SOA: [start()]}.get(kind, [])
     texts = [one["content"].strip('"').encode() for one in records.values() if one["name"] == name]

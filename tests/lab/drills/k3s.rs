@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use crate::artifacts::{self, Artifact};
+use crate::artifacts::Artifact;
 use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
 use crate::fixture::StartState;
 use crate::kubernetes;
@@ -61,9 +61,9 @@ pub(super) fn wait_until_serving(stage: &Stage) -> Result<f64> {
     })?;
     let took = start.elapsed().as_secs_f64();
     stage.lab.sh("node1", WAIT_FOR_NODES)?;
-    // The stand-in has no cluster DNS.
-    let fetch = if artifacts::directory().is_some() { FETCH_BY_SERVICE_NAME } else { FETCH_BY_CLUSTER_IP };
-    wait_for("a pod reaches the service", seconds(120), seconds(1), || stage.lab.sh("node1", fetch))?;
+    wait_for("a pod reaches the service", seconds(120), seconds(1), || {
+        stage.lab.sh("node1", FETCH_BY_SERVICE_NAME)
+    })?;
     Ok(took)
 }
 
@@ -71,8 +71,6 @@ const WAIT_FOR_NODES: &str =
     "kubectl wait --for=condition=Ready --timeout=50s node/node1 node/node2 node/node3";
 const FETCH_BY_SERVICE_NAME: &str =
     "kubectl exec deployment/web -- wget -T 3 -qO- http://web.default.svc.cluster.local";
-const FETCH_BY_CLUSTER_IP: &str = "kubectl exec deployment/web -- \
-    wget -T 3 -qO- http://$(kubectl get service web -o jsonpath={.spec.clusterIP})";
 
 /// Checks that CoreDNS has running pods on two nodes.
 fn check_dns_pods(stage: &Stage) -> Result {

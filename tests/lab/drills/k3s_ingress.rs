@@ -1,7 +1,7 @@
 //! Drill for an application behind Traefik on real kubelets: a release, a snapshot restore, a
 //! private registry and the loss of a node.
 //!
-//! K3s and MetalLB are stand-ins. The `url` drill covers the real programs, and adds the database.
+//! K3s is a stand-in. The `url` drill covers the real program, and adds the database.
 
 use std::time::Instant;
 
@@ -13,7 +13,7 @@ use crate::lab::{NODES, seconds};
 use crate::runner::Drill;
 use crate::stage::Stage;
 use crate::tier::Tier;
-use crate::{kubernetes, metallb, private_registry};
+use crate::{kubernetes, private_registry};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-ingress",
@@ -52,8 +52,7 @@ image = "lab.invalid/app:1"
 [firewall]
 "#;
 
-const PRINT_ANNOUNCER: &str =
-    "kubectl -n metallb-system get servicel2status ingress-traefik -o jsonpath={.status.node}";
+const PRINT_ANNOUNCER: &str = "kubectl -n metallb-system get servicel2status -o jsonpath={..status.node}";
 /// A script that prints the node of each ready endpoint of Traefik and of the application.
 const PRINT_READY_ENDPOINTS: &str = "kubectl get endpointslice -A -l 'kubernetes.io/service-name in (traefik, app)' \
     -o 'jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].nodeName}'";
@@ -66,7 +65,7 @@ fn write_inventory(stage: &Stage) -> Result {
     let servers = kubernetes::mock_servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &[])?;
     kubernetes::bundle_lab_images(stage, &IMAGES)?;
-    metallb::install_stand_in(stage)?;
+    kubernetes::bundle_metallb(stage)?;
     private_registry::start(stage)?;
     super::k3s::write_k3s_inventory(stage, &servers[0].version)?;
     stage.workdir.edit("[vip]\n", "[vip]\ningress    = \"192.168.15.100\"\n")?;

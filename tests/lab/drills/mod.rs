@@ -64,6 +64,7 @@ mod k3s_ingress;
 mod k3s_objects;
 mod k3s_operations;
 mod killed;
+mod kubernetes_platform;
 mod last_man_standing;
 mod lock;
 mod lockout;
@@ -213,6 +214,7 @@ const OTHERS: &[&[Drill]] = &[
     k3s_bundled::DRILLS,
     k3s_hardened::DRILLS,
     k3s_ingress::DRILLS,
+    kubernetes_platform::DRILLS,
     k3s_objects::DRILLS,
     k3s_operations::DRILLS,
     killed::DRILLS,

@@ -69,16 +69,6 @@ data:
   database: {{ vip.database }}
 ";
 
-/// A script that replaces `mount.nfs` with a bind mount of a local directory, because the lab's
-/// kernel may lack NFS.
-const FAKE_NFS: &str = r#"cat >/usr/local/sbin/mount.nfs <<'END'
-#!/bin/sh
-mkdir -p "/srv/$1" && exec mount --bind "/srv/$1" "$2"
-END
-chmod +x /usr/local/sbin/mount.nfs
-dpkg-divert --quiet --local --rename --divert /usr/sbin/mount.nfs.real --add /usr/sbin/mount.nfs
-ln -sf /usr/local/sbin/mount.nfs /usr/sbin/mount.nfs"#;
-
 /// The recovery milestones after a power cut: a name, the target in seconds, and a script that
 /// checks the milestone from a node.
 const MILESTONES: [(&str, u32, &str); 5] = [
@@ -195,7 +185,7 @@ fn check_url_availability(stage: &mut Stage) -> Result<String> {
         .iter()
         .try_for_each(|manifest| manifest.add_to_bundle(&stage.workdir))?;
     write_full_stack_inventory(stage, newest)?;
-    stage.lab.on_all(&NODES, FAKE_NFS)?;
+    stage.lab.on_all(&NODES, include_str!("../apps/fake_nfs.sh"))?;
     let args = ["apply", "--auto-approve"];
     let applied = stage.workdir.hacluster(&stage.lab, seconds(900), &args).run()?.ok()?;
     let browser = Browser::new(stage, &["node1", "node2"])?;

@@ -10,6 +10,7 @@ SERVICE_KEY = f"{TLS}/service.key"
 # The subject of each certificate, by file name. NODE is the node's name.
 PAIRS = {
     "client-admin": "system:admin/O=system:masters",
+    "client-auth-proxy": "system:auth-proxy",
     "client-controller": "system:kube-controller-manager",
     "client-kube-apiserver": "system:apiserver/O=system:masters",
     "client-kube-proxy": "system:kube-proxy",

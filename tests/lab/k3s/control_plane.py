@@ -6,8 +6,6 @@ import etcd
 import programs
 from authority import CA, SERVICE_KEY, TLS
 
-COREDNS_IMAGE = "lab.invalid/pause:1"
-
 
 def component_kubeconfig(config, identity):
     """Writes the kubeconfig with which a component reaches the local API server, and returns its path."""
@@ -27,6 +25,7 @@ def start_api_server(config):
         "bind-address": api.ADDRESS,
         "client-ca-file": CA[0],
         "enable-admission-plugins": "NodeRestriction",
+        "enable-aggregator-routing": "true",
         "etcd-cafile": CA[0],
         "etcd-certfile": f"{etcd.TLS}/client.crt",
         "etcd-keyfile": f"{etcd.TLS}/client.key",
@@ -36,6 +35,13 @@ def start_api_server(config):
         "kubelet-client-key": f"{TLS}/client-kube-apiserver.key",
         "kubelet-preferred-address-types": "InternalIP",
         "permit-port-sharing": "true",
+        "proxy-client-cert-file": f"{TLS}/client-auth-proxy.crt",
+        "proxy-client-key-file": f"{TLS}/client-auth-proxy.key",
+        "requestheader-allowed-names": "system:auth-proxy",
+        "requestheader-client-ca-file": CA[0],
+        "requestheader-extra-headers-prefix": "X-Remote-Extra-",
+        "requestheader-group-headers": "X-Remote-Group",
+        "requestheader-username-headers": "X-Remote-User",
         "secure-port": config["https-listen-port"],
         "service-account-issuer": issuer,
         "service-account-key-file": SERVICE_KEY,
@@ -64,27 +70,6 @@ def start_controllers(config, has_kubelet):
         flags = {"kubeconfig": component_kubeconfig(config, "client-scheduler"), "secure-port": 0}
         processes.append(programs.start("kube-scheduler", flags, config.get("kube-scheduler-arg", [])))
     return processes
-
-
-def deploy_coredns(config, client):
-    """Applies a Deployment that has CoreDNS's name and labels and, as in K3s, no replica count."""
-    if "coredns" in config["disable"]:
-        return
-    labels = {"k8s-app": "kube-dns"}
-    spread = {
-        "maxSkew": 1,
-        "topologyKey": "kubernetes.io/hostname",
-        "whenUnsatisfiable": "DoNotSchedule",
-        "labelSelector": {"matchLabels": labels},
-    }
-    pod = {"containers": [{"name": "coredns", "image": COREDNS_IMAGE}], "topologySpreadConstraints": [spread]}
-    deployment = {
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": "coredns", "labels": labels},
-        "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}},
-    }
-    client.apply("/apis/apps/v1/namespaces/kube-system/deployments/coredns", deployment)
 
 
 def define_snapshot_files(client):

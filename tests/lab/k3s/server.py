@@ -3,6 +3,7 @@ import os
 import time
 from urllib.parse import urlsplit
 
+import addons
 import api
 import authority
 import bootstrap
@@ -60,7 +61,7 @@ def run():
     processes += control_plane.start_controllers(config, node.can_run_pods())
     processes += local.start()
     retry(processes, local.register)
-    retry(processes, lambda: control_plane.deploy_coredns(config, client))
+    retry(processes, lambda: addons.deploy(config, node.can_run_pods()))
     retry(processes, lambda: control_plane.define_snapshot_files(client))
     print("k3s is up and running", flush=True)
     while True:

@@ -1,6 +1,6 @@
 # Provides the upstream programs that the K3s stand-in runs: conda-forge's builds of Kubernetes and
-# Traefik, and container images built from them and from busybox. They are cached like the hosts'
-# image, under the hash of their recipe.
+# Traefik, and container images built from them, from busybox and from Go modules. They are cached like
+# the hosts' image, under the hash of their recipe.
 # shellcheck shell=bash
 
 KUBERNETES_VERSION=1.34.3
@@ -9,7 +9,9 @@ KUBERNETES_PROGRAMS=(kubectl kube-apiserver kube-controller-manager kube-schedul
 
 kubernetes_recipe() {
     say "$KUBERNETES_VERSION $TRAEFIK_VERSION ${KUBERNETES_PROGRAMS[*]}"
-    declare -f fetch_kubernetes pack_image build_container_images
+    declare -f fetch_kubernetes pack_image build_container_images build_addon_images
+    local name
+    for name in coredns metallb metrics-server; do ensure_program $name; done
 }
 
 # fetch_kubernetes PREFIX: installs the conda-forge packages in PREFIX.
@@ -45,19 +47,38 @@ build_container_images() {
     dpkg-deb --extract "$3"/srv/repo/busybox-static_*.deb "$prefix/deb"
     install -D "$prefix/deb/usr/bin/busybox" "$root/bin/busybox"
     install -d -m 1777 "$root/tmp"
-    for applet in sh sleep hostname httpd wget; do ln -s busybox "$root/bin/$applet"; done
+    for applet in sh sleep hostname httpd nslookup timeout wget; do ln -s busybox "$root/bin/$applet"; done
     pack_image "$out/nodes/pause.tar" lab.invalid/pause:1 "$root" sh -c 'trap exit TERM; sleep infinity & wait'
     pack_image "$out/nodes/busybox.tar" docker.io/library/busybox:1.36 "$root" sh
     for version in 1 2; do
         pack_image "$out/app-$version.tar" "lab.invalid/app:$version" "$root" sh -c \
             "echo $version \$HOSTNAME >/tmp/index.html; trap exit TERM; httpd -f -p \$PORT -h /tmp & wait"
     done
+    # The vendor's image of Traefik is based on Alpine Linux, so it has busybox too.
+    cp -a "$root" "$prefix/traefik"
     # Copy the dynamic loader into the image. Traefik needs no shared library, but cannot start without the
     # loader.
     loader=$(readelf --program-headers "$prefix/bin/traefik" | sed -n 's/.*interpreter: \(.*\)]/\1/p')
     install -D "$loader" "$prefix/traefik$loader"
     strip -o "$prefix/traefik/traefik" "$prefix/bin/traefik"
     pack_image "$out/traefik.tar" "docker.io/library/traefik:v$TRAEFIK_VERSION" "$prefix/traefik" /traefik
+}
+
+# build_addon_images DIRECTORY PREFIX: builds the images of CoreDNS, metrics-server and MetalLB, and copies their
+# manifests. Each image has the name that its manifest uses.
+build_addon_images() {
+    local out=$1 work=$2/addons name
+    install -D "$(ensure_program coredns)" "$work/coredns"
+    for name in metallb metrics-server; do tar -C "$work" -xf "$(ensure_program $name)"; done
+    for name in coredns metrics-server controller speaker; do install -D -t "$work/$name.root" "$work/$name"; done
+    pack_image "$out/nodes/coredns.tar" lab.invalid/coredns:1 "$work/coredns.root" /coredns
+    "$2/bin/kubectl" kustomize "$work/base" >"$out/nodes/metrics-server.yaml"
+    pack_image "$out/nodes/metrics-server.tar" "$(sed -n 's/^ *image: //p' "$out/nodes/metrics-server.yaml")" \
+        "$work/metrics-server.root" /metrics-server
+    cp "$work/metallb-native.yaml" "$out"
+    for name in controller speaker; do
+        pack_image "$out/metallb-$name.tar" "$(grep -o "quay.io/metallb/$name:.*" "$out/metallb-native.yaml")" "$work/$name.root" "/$name"
+    done
 }
 
 # Prints the cache directory, and fills it first if necessary. Its `nodes` directory holds the files
@@ -74,6 +95,7 @@ ensure_kubernetes() {
         fetch_kubernetes "$work/prefix"
         for program in "${KUBERNETES_PROGRAMS[@]}"; do install "$work/prefix/bin/$program" "$work/out/nodes/"; done
         build_container_images "$work/out" "$work/prefix" "$image"
+        build_addon_images "$work/out" "$work/prefix"
         mv "$work/out" "$path"
         rm -rf --one-file-system "$work"
     fi

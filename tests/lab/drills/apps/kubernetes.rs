@@ -1,4 +1,4 @@
-//! The drill of `three-nodes.toml`, whose application runs on Kubernetes. K3s and MetalLB are stand-ins.
+//! The drill of `three-nodes.toml`, whose application runs on Kubernetes. K3s is a stand-in.
 
 use super::releases::{change_tag, check_release, expect_failed_apply};
 use super::site::{Site, apply, trust};
@@ -7,7 +7,7 @@ use crate::command::{Result, ensure};
 use crate::lab::NODES;
 use crate::page::DocPage;
 use crate::stage::Stage;
-use crate::{kubernetes, metallb, private_registry};
+use crate::{kubernetes, private_registry};
 
 const THREE_NODES: Site = Site {
     file: "inventories/three-nodes.toml",
@@ -25,7 +25,7 @@ fn prepare(stage: &mut Stage) -> Result {
     let servers = kubernetes::mock_servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &[])?;
     kubernetes::bundle_lab_images(stage, &[("docker.io/library/traefik:v3.7.1", "traefik.tar")])?;
-    metallb::install_stand_in(stage)?;
+    kubernetes::bundle_metallb(stage)?;
     THREE_NODES.prepare(stage)?;
     NODES.into_iter().try_for_each(|node| kubernetes::install_runtime(stage, node))?;
     stage.workdir.edit("[k3s]\n", &format!("[k3s]\nversion = \"{}\"\n", servers[0].version))?;
