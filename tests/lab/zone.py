@@ -34,7 +34,8 @@ def start():
 def found(name, kind):
     """Data of the records that answer a question: RFC 1035, 3.3."""
     if kind == A and name in HERE:
-        return [socket.inet_aton(ADDRESS)]
+        # cloudflared retries quickly only while it has spare addresses, as it does at Cloudflare.
+        return [socket.inet_aton(ADDRESS)] * (10 if name in REGIONS else 1)
     if (kind, name) == (SRV, "_v2-origintunneld._tcp.argotunnel.com"):
         return [struct.pack("!3H", 1, 1, 7844) + labels(region) for region in REGIONS]
     if name == ZONE:
