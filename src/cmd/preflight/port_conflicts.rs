@@ -10,10 +10,12 @@ use crate::playbook::resource::Kind;
 use crate::workspace::Workspace;
 
 /// A script that prints one line per TCP listener: address, port, process name, PID and systemd
-/// unit.
+/// unit. systemd itself listens for a socket unit.
 pub(crate) const LISTENERS_QUERY: &str = r#"ss -Hltnp | sed -n 's/^[^ ]* *[0-9]* *[0-9]* *\([^ ]*\):\([0-9]*\) .*users:(("\([^"]*\)",pid=\([0-9]*\).*/\1 \2 \3 \4/p' |
 while read -r at port name pid; do
-    echo "$at $port $name $pid $(sed -n 's|.*/\([^/]*[.]service\).*|\1|p' "/proc/$pid/cgroup" | head -n 1)"
+    unit=$(sed -n 's|.*/\([^/]*[.]service\).*|\1|p' "/proc/$pid/cgroup" | head -n 1)
+    [ "$pid" != 1 ] || unit=$(systemctl list-sockets --full | sed -n "s/^[^ ]*:$port  *\([^ ]*\).*/\1/p" | head -n 1)
+    echo "$at $port $name $pid $unit"
 done"#;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -22,7 +24,7 @@ struct Listener<'s> {
     port: u16,
     name: &'s str,
     pid: &'s str,
-    /// The systemd service that runs the process, or an empty string if there is none.
+    /// The systemd service or socket of the listener, or an empty string if there is none.
     unit: &'s str,
 }
 

@@ -119,7 +119,28 @@ pub(crate) fn services(workspace: &Workspace, observed: &ObservedState) -> Vec<S
         let (component, unit) = (component.to_owned(), manifest.name.clone());
         ServiceStatus { component, host: KUBERNETES.to_owned(), unit, health, state }
     };
-    units(workspace).map(service).chain(manifests(&workspace.resources).map(objects)).collect()
+    let expected =
+        unit_resources(workspace).filter(|found| !is_pending_addition(workspace, observed, *found));
+    let units = expected.map(|(resource, host, unit)| service((component_of(resource, unit), host, unit)));
+    units.chain(manifests(&workspace.resources).map(objects)).collect()
+}
+
+/// Returns whether the next `apply` adds `unit` to a component that already runs on `host`, as it may after an upgrade
+/// of hacluster. Until then, the missing unit is no fault.
+fn is_pending_addition(
+    workspace: &Workspace,
+    observed: &ObservedState,
+    (resource, host, unit): (&Resource, &str, &Unit),
+) -> bool {
+    let fact = observed.facts.get(host).and_then(|facts| facts.units.get(&unit.full_name())?.present());
+    let is_applied =
+        |resource: &Resource| observed.ledger(host).is_some_and(|ledger| ledger.has_resource(&resource.id));
+    let is_applied_sibling = |(other, on, its_unit): (&Resource, &str, &Unit)| {
+        on == host && component_of(other, its_unit) == component_of(resource, unit) && is_applied(other)
+    };
+    fact.is_some_and(|fact| fact.load == "not-found")
+        && !is_applied(resource)
+        && unit_resources(workspace).any(is_applied_sibling)
 }
 
 fn unknown() -> (Health, String) {
