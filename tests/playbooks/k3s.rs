@@ -188,7 +188,8 @@ fn cert_manager_checks_challenges_through_public_resolvers() {
 
 #[test]
 fn default_images_are_pinned_unless_they_come_from_archives() {
-    for (setting, pinned) in [("", 2), ("airgap = true\n", 0), ("pin_images = false\n", 0)] {
+    // Traefik, cloudflared, and the init container of cloudflared.
+    for (setting, pinned) in [("", 3), ("airgap = true\n", 0), ("pin_images = false\n", 0)] {
         let text = example_inventory("cold-storage.toml")
             .source()
             .text
