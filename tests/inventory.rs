@@ -280,6 +280,6 @@ fn inventory_determines_the_enabled_components() {
     let found = inventory::components(&read).into_iter().filter(|component| component.enabled);
     let found: Vec<&str> = found.map(|component| component.name).collect();
     let all = "base firewall pki etcd postgres patroni databases keepalived k3s metallb ingress cloudflare \
-               app backup data_backup node_exporter pgbouncer postgres_exporter redis timescaledb";
+               app backup data_backup node_exporter pgbouncer postgres_exporter recorder redis timescaledb";
     assert_eq!(found.join(" "), all);
 }

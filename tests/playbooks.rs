@@ -26,6 +26,7 @@ mod hostile;
 mod cloudflare;
 mod k3s;
 mod keepalived;
+mod recorder;
 mod node_module;
 mod problems;
 mod proxies;

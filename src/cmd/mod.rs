@@ -11,6 +11,7 @@ mod apply;
 mod backup;
 mod bundle;
 mod consent;
+mod console;
 mod data;
 mod destroy;
 mod dr;
@@ -25,6 +26,7 @@ mod history;
 mod hosts;
 mod import;
 mod init;
+mod inspect;
 mod k3s_snapshot;
 mod kubeconfig;
 mod leader;
@@ -72,6 +74,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     if let Some(exit) = cli::completions::answer_shell(&arguments) {
         return exit;
     }
+    console::sources::detach_if_child();
     let deprecated = upgrade_arguments(&mut arguments, Aliases::built_in());
     let cli = match Cli::read(arguments.iter().cloned()) {
         Ok(cli) => cli,
@@ -156,6 +159,10 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Psql(args) => psql::run(ui, globals, args),
         Command::Alerts(args) => alerts::run(ui, globals, args),
         Command::Logs(args) => logs::run(ui, globals, &args.components, &args.options),
+        Command::Why(args) => inspect::why::run(ui, globals, args),
+        Command::Forecast(args) => inspect::forecast::run(ui, globals, args),
+        Command::Insights(args) => inspect::insights::run(ui, globals, args),
+        Command::Console(args) => console::run(ui, globals, args),
         Command::App(command) => app::run(ui, globals, command),
         Command::Patch(args) => patch::run(ui, globals, args),
         Command::Upgrade(args) => upgrade::run(ui, globals, args),

@@ -50,7 +50,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PsqlArgs) -> Result<Exit, F
     Err(ssh::exec_as_root(ui, &workspace, &host.name, &remote_command(&instance, &args.arguments)))
 }
 
-fn find_instance(workspace: &Workspace, component: Option<&str>) -> Result<Instance, Failure> {
+pub(super) fn find_instance(workspace: &Workspace, component: Option<&str>) -> Result<Instance, Failure> {
     let name = component.unwrap_or("postgres");
     let name_of = |instance: &Instance| instance.component().unwrap_or("postgres");
     let mut instances = Instance::all(&workspace.inventory);

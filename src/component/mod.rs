@@ -22,6 +22,7 @@ pub(crate) mod haproxy;
 pub(crate) mod host_agent;
 pub mod metallb;
 pub mod ingress;
+pub(crate) mod inspection;
 pub mod k3s;
 pub(crate) mod kamal;
 pub(crate) mod keepalived;
@@ -35,7 +36,7 @@ pub mod proxmox;
 pub(crate) mod redis;
 pub(crate) mod sentinel;
 pub(crate) mod service_parameters;
-mod node_loss_impact;
+pub(crate) mod node_loss_impact;
 pub(crate) mod registry;
 
 pub use registry::register;

@@ -52,6 +52,14 @@ fn by_domain(inventory: &Inventory) -> BTreeMap<String, String> {
     inventory.failure_domains().iter().map(describe).collect()
 }
 
+/// Returns the effects of losing `next` as well as the nodes that are already `lost`.
+pub(crate) fn effects_of_next_loss(inventory: &Inventory, lost: &[&str], next: &str) -> Vec<String> {
+    let faults = fault_tolerance(inventory, placements(inventory, &inventory.hosts()));
+    let mut effects = effects_of_loss(inventory, &faults, [lost, &[next]].concat());
+    effects.retain(|effect| !effect.contains(": runs on "));
+    effects
+}
+
 fn effects_of_loss(inventory: &Inventory, faults: &FaultsReport, lost: Vec<&str>) -> Vec<String> {
     let report = HostLossReport { faults, outcomes: outcomes_without(inventory, &lost), hosts: lost };
     // A component with a quorum has a second row, in lower case, that only lists its nodes.

@@ -66,7 +66,12 @@ hac_publish() {
     chmod 644 "$hac_metric.new" && mv -f "$hac_metric.new" "$hac_metric.prom"
 } 2>/dev/null
 hac_publish
+
+# Records the run for `hacluster why`. A stalled journal must not hold the lock.
+hac_log() { (timeout 5 logger -t hacluster-run -- "$1: $hac_who" &) 8>&- </dev/null >/dev/null 2>&1; }
+hac_log started
 while [ -n "$(timeout "$hac_silence" dd bs=4096 count=1 2>/dev/null)" ]; do hac_publish; done
 rm -f holder
+hac_log ended
 [ -z "${hac_waiter:-}" ] || kill "$hac_waiter" 2>/dev/null
 exit 0

@@ -142,8 +142,8 @@ impl InventoryDraft {
     }
 
     fn postgres(&self) -> String {
-        let head =
-            "\n[postgres]\npreset = \"fast\" # failover speed: see `hacluster explain postgres.preset`\n";
+        let head = "\n# Keeps the history for `hacluster why`, `forecast` and `insights`.\n[recorder]\n\
+             \n[postgres]\npreset = \"fast\" # failover speed: see `hacluster explain postgres.preset`\n";
         if let Some(found) = &self.found {
             return format!("{head}{}", found.text());
         }
@@ -290,6 +290,9 @@ mod tests {
         # your router's DHCP range.
         [vip]
         database = "192.168.15.200"
+
+        # Keeps the history for `hacluster why`, `forecast` and `insights`.
+        [recorder]
 
         [postgres]
         preset  = "fast"                  # failover speed: see `hacluster explain postgres.preset`

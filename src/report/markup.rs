@@ -10,6 +10,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::sanitize::sanitize_text;
 
+const PAGE: &str = include_str!("markup/page.html");
 /// The first lines of every generated page, which identify a file as written by hacluster.
 pub const PAGE_PREFIX: &str = "<!doctype html>\n<!-- A page of hacluster. -->\n";
 
@@ -27,11 +28,21 @@ pub(super) fn render_page(
     script: Option<&str>,
     body: &str,
 ) -> Result<String, Error> {
-    let page = json!({
-        "title": title, "style": style, "body": body,
+    render_markup(PAGE, &page_values(title, style, script, body))
+}
+
+/// Like [`render_page`], for a page whose script sends requests to the server of the page.
+pub(super) fn render_live_page(title: &str, style: &str, script: &str, body: &str) -> Result<String, Error> {
+    let mut values = page_values(title, style, Some(script), body);
+    values["is_live"] = true.into();
+    render_markup(PAGE, &values)
+}
+
+fn page_values(title: &str, style: &str, script: Option<&str>, body: &str) -> serde_json::Value {
+    json!({
+        "title": title, "style": style, "body": body, "is_live": false,
         "style_hash": csp_hash(style), "script_hash": script.map(csp_hash),
-    });
-    render_markup(include_str!("markup/page.html"), &page)
+    })
 }
 
 /// Renders `template` with `values`. The values are HTML-escaped and stripped of control and

@@ -13,6 +13,7 @@
 
 pub mod sanitize;
 pub mod component_progress;
+pub(crate) mod console_page;
 pub mod debug_log;
 pub(crate) mod declared_groups;
 pub mod diff;
@@ -54,6 +55,7 @@ pub mod status;
 mod stored_terms;
 pub mod table;
 pub(crate) mod task_progress;
+pub(crate) mod time;
 mod tty;
 pub mod topology;
 pub mod ui;

@@ -53,6 +53,7 @@ s3 = { enabled = true, endpoint = "s3.example.org", bucket = "cold" }
 node_exporter = { enabled = true, hosts = ["@fast", "@office"] }
 site = [{ name = "office", subnet = "10.77.0.0/24", gateway = "10.77.0.1", interface = "eth5" }]
 postgres_exporter = { enabled = true }
+recorder = { enabled = true }
 drift = { known = [{ resource = "file:/etc/issue", reason = "ours", until = "2027-01-30" }] }
 [truenas]
 runs_on = "192.168.15.52"

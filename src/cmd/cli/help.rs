@@ -8,7 +8,21 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 10] = [
     ("Set up", &["init", "adopt", "import", "validate", "fmt", "pin", "bundle"]),
     ("Make changes", &["plan", "rehearse", "apply", "rollback", "upgrade", "destroy"]),
-    ("Monitor", &["status", "alerts", "drift-check", "logs", "history", "lock"]),
+    (
+        "Monitor",
+        &[
+            "status",
+            "console",
+            "why",
+            "insights",
+            "forecast",
+            "alerts",
+            "drift-check",
+            "logs",
+            "history",
+            "lock",
+        ],
+    ),
     (
         "Operate PostgreSQL",
         &[

@@ -21,6 +21,7 @@ use crate::cmd::app::args::AppCommand;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::backup::args::BackupCommand;
 use crate::cmd::bundle::BundleArgs;
+use crate::cmd::console::ConsoleArgs;
 use crate::cmd::data::args::DataCommand;
 use crate::cmd::destroy::DestroyArgs;
 use crate::cmd::dr::args::DrCommand;
@@ -35,6 +36,9 @@ use crate::cmd::history::HistoryArgs;
 use crate::cmd::hosts::args::HostsCommand;
 use crate::cmd::import::args::ImportCommand;
 use crate::cmd::init::args::InitArgs;
+use crate::cmd::inspect::forecast::ForecastArgs;
+use crate::cmd::inspect::insights::InsightsArgs;
+use crate::cmd::inspect::why::WhyArgs;
 use crate::cmd::k3s_snapshot::K3sSnapshotCommand;
 use crate::cmd::kubeconfig::KubeconfigArgs;
 use crate::cmd::leader::args::{MaintenanceCommand, ReinitArgs, RestartArgs, SwitchoverArgs};
@@ -130,6 +134,10 @@ pub(crate) enum Command {
     Psql(PsqlArgs),
     Logs(LogsArgs),
     Alerts(AlertsArgs),
+    Why(WhyArgs),
+    Forecast(ForecastArgs),
+    Insights(InsightsArgs),
+    Console(ConsoleArgs),
     Patch(PatchArgs),
     Output(OutputArgs),
     Kubeconfig(KubeconfigArgs),

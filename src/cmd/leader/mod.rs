@@ -86,7 +86,7 @@ async fn send_request(
         checkout::lock_cluster_with(ui, workspace, &reached.ok, &request.command, UnlistedPolicy::Warn)
             .await?;
     if let LeaderAction::Reinit(member) = action {
-        check_data_directory(&hosts, member).await?;
+        prepare_reinit(ui, &hosts, member).await?;
     }
     let entry = HistoryEntry::start(ui, workspace, &request.command);
     let started = Instant::now();
@@ -121,6 +121,21 @@ async fn check_data_directory(hosts: &LockedHosts, member: &str) -> Result<(), F
     let output = hosts.run(member, &mount_guard::command(), Duration::from_mins(1)).await;
     let output = output.map_err(|why| failure(Reason::Host, &why))?;
     output.into_result().map(drop).map_err(|why| failure(Reason::Unsafe, &why))
+}
+
+/// Checks the data directory, and lets the recorder keep the WAL that only `member` has.
+async fn prepare_reinit(ui: &Ui, hosts: &LockedHosts, member: &str) -> Result<(), Failure> {
+    check_data_directory(hosts, member).await?;
+    let program = "/usr/local/lib/hacluster-recorder/recorder_wal.py";
+    let script = format!("cd / && test ! -e {program} || runuser -u postgres -- python3 -B {program}");
+    match hosts.run(member, &script, Duration::from_mins(2)).await {
+        Ok(output) if output.success() => {}
+        // A corrupt data directory must not prevent a new clone.
+        _ => ui.print_error(&format!(
+            "warning: cannot check whether {member} has commits that the primary lacks"
+        )),
+    }
+    Ok(())
 }
 
 fn unsafe_state_error(why: &str) -> Failure {

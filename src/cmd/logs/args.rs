@@ -69,7 +69,7 @@ impl LogOptions {
 }
 
 /// Parses a time. A duration counts back from now, a date means midnight, and a time of day means today.
-fn parse_time(text: &str) -> Result<TargetTime, String> {
+pub(crate) fn parse_time(text: &str) -> Result<TargetTime, String> {
     let relative = duration::parse(text).map(|_| format!("{text} ago"));
     let mut forms =
         relative.into_iter().chain([text.to_owned(), format!("{text} 00:00"), format!("today {text}")]);

@@ -13,8 +13,9 @@ macro_rules! python_modules {
 }
 pub(crate) use python_modules;
 
+const NODE_MODULE: (&str, &str) =
+    ("hacluster_node", include_str!("../../../templates/python/hacluster_node.py"));
 const SHARED_MODULES: &[(&str, &str)] = &[
-    ("hacluster_node", include_str!("../../../templates/python/hacluster_node.py")),
     ("host_agent.process", include_str!("process.py")),
     ("host_agent.protocol", include_str!("protocol.py")),
 ];
@@ -22,7 +23,12 @@ const SHARED_MODULES: &[(&str, &str)] = &[
 /// Returns a command that loads `modules` in order and passes `fields` to `main` of the last module.
 /// `fields` is a shell word with JSON. It appears in the process list, so it must not contain secrets.
 pub(crate) fn agent_command(modules: &[(&str, &str)], fields: &str) -> String {
+    python_command(&[SHARED_MODULES, modules].concat(), fields)
+}
+
+/// Like `agent_command`, for a program that serves no requests and also runs on hosts without PostgreSQL.
+pub(crate) fn python_command(modules: &[(&str, &str)], fields: &str) -> String {
     // Linux limits a single argument to 128 KiB, so each module is a separate argument.
-    let modules = SHARED_MODULES.iter().chain(modules).flat_map(|(name, source)| [*name, *source]);
+    let modules = std::iter::once(&NODE_MODULE).chain(modules).flat_map(|(name, source)| [*name, *source]);
     format!("python3 -IB -c {} {fields} {}", quote(include_str!("loader.py")), words(modules))
 }

@@ -54,6 +54,7 @@ mod hand_back;
 mod host;
 mod idempotent;
 mod import;
+mod inspection;
 mod init;
 mod install;
 mod k3s;
@@ -203,6 +204,7 @@ const OTHERS: &[&[Drill]] = &[
     hand_back::DRILLS,
     host::DRILLS,
     import::DRILLS,
+    inspection::DRILLS,
     init::DRILLS,
     init::FRESH,
     install::DRILLS,

@@ -152,6 +152,15 @@ fn check_status(stage: &mut Stage, model: &Model) -> Result {
         .map(drop)
 }
 
+/// Requires that `why` lists the year's alerts, runs, releases and promotions.
+pub fn check_history(stage: &mut Stage, model: &Model) -> Result {
+    let why = stage.expect(if model.down.is_some() { 4 } else { 2 }, &["why", "--json"])?;
+    for kind in ["alert", "run", "release", "promoted"] {
+        ensure!(why.stdout.contains(&format!("\"kind\":\"{kind}\"")), "no {kind}: {}", why.describe());
+    }
+    Ok(())
+}
+
 /// The only change that may be pending is the start of a stopped repository.
 fn check_plan_and_drift(stage: &mut Stage, model: &Model) -> Result {
     let plan = stage.expect(expected_status(model), &["plan", "--detailed-exitcode"])?;

@@ -107,5 +107,8 @@ fn run(stage: &mut Stage, default_seed: u64, kinds: &[Kind]) -> Result<String> {
         history.push(title);
     }
     ensure!(failures.is_empty(), "{}\nsteps:\n{}", failures.join("\n"), history.join("\n"));
+    if script.is_none() {
+        invariants::check_history(stage, &model)?;
+    }
     Ok(format!("{} steps of seed {seed}; {} notifications", history.len(), notifications::read(stage)?.len()))
 }

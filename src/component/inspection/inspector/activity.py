@@ -1,0 +1,34 @@
+"""The probe of `insights`: the statements and findings of one server. Only the primary checks the schema."""
+
+import time
+
+import recorder_statements
+from recorder_sql import Server, without_strings
+from recorder_store import Json
+
+from . import checks
+from .response import respond, source
+from .states import recorded_states
+
+
+def inspect(server: Server, since: float) -> Json:
+    is_primary, findings, statements = server.is_primary(), [], None
+    schema = {"unused_index": checks.UNUSED_INDEXES} | (checks.SCHEMA if is_primary else {})
+    queries = [(kind, text, "postgres") for kind, text in checks.SESSIONS.items()]
+    queries += [(kind, checks.RELATIONS + text, name) for name in server.databases() for kind, text in schema.items()]
+    for kind, text, database in queries:
+        with source(f"the check {kind} in {database}"):
+            for row in server.query(text, database):
+                texts = {key: without_strings(row[key]) for key in ("query", "blocking_query") if row.get(key)}
+                findings.append(row | texts | {"kind": kind, "database": row.get("database") or database})
+    with source("pg_stat_statements"):
+        statements = recorder_statements.during(server, since)
+    started = server.query("select extract(epoch from pg_postmaster_start_time()) started")[0]
+    return {"is_primary": is_primary, "findings": findings, "statements": statements} | started
+
+
+def main(fields: Json) -> None:
+    since, component, server = time.time() - fields["seconds"], fields["component"], None
+    with source(component):
+        server = inspect(Server(component, fields["ports"][component]), since)
+    respond({"server": server, "states": recorded_states(since) if component == "postgres" else []})

@@ -1,0 +1,142 @@
+//! The events and the recorded states of all nodes on one clock.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+
+use super::availability::{Availability, StateChange, WatcherState, on_local_clock, state_at};
+use super::event::{EventKind, NodeEvent};
+
+/// An etcd without a leader for a shorter time is only holding an election.
+const ELECTION_SECONDS: f64 = 12.0;
+
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct NodeHistory {
+    pub events: Vec<NodeEvent>,
+    pub states: Vec<StateChange>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Timeline {
+    pub now: f64,
+    /// The nodes that run Patroni.
+    pub members: Vec<String>,
+    /// The nodes that run etcd.
+    pub voters: Vec<String>,
+    /// The longest time between a failure of the primary and the promotion of a replica.
+    pub failover_seconds: f64,
+    pub events: Vec<NodeEvent>,
+    /// The states of every node that responded.
+    pub states: BTreeMap<String, Vec<StateChange>>,
+}
+
+impl Timeline {
+    pub(crate) fn fill(&mut self, histories: BTreeMap<String, NodeHistory>, offsets: &BTreeMap<String, f64>) {
+        for (node, history) in histories {
+            let offset = offsets.get(&node).copied().unwrap_or_default();
+            self.events.extend(history.events.into_iter().map(|event| NodeEvent {
+                time: event.time - offset,
+                until: event.until.map(|until| until - offset),
+                node: node.clone(),
+                text: event.describe(),
+                ..event
+            }));
+            self.states.insert(node, on_local_clock(history.states, offset));
+        }
+        self.events.sort_by(|one, other| one.time.total_cmp(&other.time));
+        self.merge_cluster_events();
+        self.events.extend(self.quorum_losses());
+        self.events.sort_by(|one, other| one.time.total_cmp(&other.time));
+    }
+
+    /// Keeps one event for each run and alert, which several nodes record.
+    fn merge_cluster_events(&mut self) {
+        let mut latest = BTreeMap::<String, usize>::new();
+        for event in std::mem::take(&mut self.events) {
+            if !matches!(event.kind, EventKind::Run | EventKind::RunEnded | EventKind::Alert) {
+                self.events.push(event);
+                continue;
+            }
+            match latest.get(&event.subject).map(|index| &mut self.events[*index]) {
+                Some(first) if event.kind != EventKind::Alert || event.time <= first.end() + 30.0 => {
+                    first.until = Some(first.end().max(event.end()));
+                }
+                _ => {
+                    latest.insert(event.subject.clone(), self.events.len());
+                    self.events.push(NodeEvent { node: String::new(), ..event });
+                }
+            }
+        }
+    }
+
+    /// Returns the periods in which no reachable etcd member had a leader.
+    fn quorum_losses(&self) -> Vec<NodeEvent> {
+        use EventKind::{EtcdLeader, EtcdLeaderLost, EtcdStopped, Frozen, PowerLoss, Shutdown};
+        let mut with_leader: BTreeSet<&String> =
+            self.voters.iter().filter(|node| self.is_reachable(node)).collect();
+        let mut losses = Vec::<NodeEvent>::new();
+        for event in self.events.iter().filter(|event| self.voters.contains(&event.node)) {
+            if event.kind == EtcdLeader {
+                with_leader.insert(&event.node);
+                if let Some(loss) = losses.last_mut() {
+                    loss.until = Some(loss.end().min(event.time));
+                }
+            } else if matches!(event.kind, EtcdLeaderLost | EtcdStopped | Frozen | PowerLoss | Shutdown)
+                && with_leader.remove(&event.node)
+                && with_leader.is_empty()
+                // A member that resumes under the same leader logs nothing.
+                && event.kind != Frozen
+            {
+                let (kind, text) = (EventKind::QuorumLost, "no etcd member had a leader".to_owned());
+                losses.push(NodeEvent {
+                    time: event.time,
+                    until: Some(self.now),
+                    kind,
+                    text,
+                    ..NodeEvent::default()
+                });
+            }
+        }
+        losses.retain(|loss| loss.end() - loss.time > ELECTION_SECONDS);
+        losses
+    }
+
+    pub(crate) fn is_reachable(&self, node: &str) -> bool {
+        self.states.contains_key(node)
+    }
+
+    pub(crate) fn availability(&self, since: f64, until: f64) -> Availability {
+        let states = |node| self.states.get(node).map_or(&[][..], Vec::as_slice);
+        Availability::measure(&self.members.iter().map(states).collect::<Vec<_>>(), since, until)
+    }
+
+    pub(super) fn between(&self, from: f64, to: f64) -> impl DoubleEndedIterator<Item = &NodeEvent> + Clone {
+        self.events.iter().filter(move |event| event.overlaps(from, to))
+    }
+
+    pub(super) fn node_in_state(&self, state: WatcherState, time: f64) -> Option<&str> {
+        self.states
+            .iter()
+            .find(|(_, changes)| state_at(changes, time).0 == state)
+            .map(|(node, _)| node.as_str())
+    }
+
+    /// Returns the last node that was known as the primary before `time`.
+    pub(super) fn primary_before(&self, time: f64) -> Option<&str> {
+        let mut earlier = self.events.iter().rev().filter(|event| event.time < time);
+        self.node_in_state(WatcherState::Primary, time - 1.0).or_else(|| {
+            earlier.find_map(|event| match event.kind {
+                EventKind::Following => Some(event.subject.as_str()),
+                EventKind::Promoted => Some(event.node.as_str()),
+                _ => None,
+            })
+        })
+    }
+
+    /// Returns whether `node` was a synchronous standby when it last reached a primary before `time`.
+    pub(super) fn was_synchronous(&self, node: &str, time: f64) -> bool {
+        let mut changes = self.states.get(node).into_iter().flatten();
+        let last = changes.rfind(|change| change.time < time && change.state == WatcherState::Up);
+        last.is_some_and(|change| change.standbys.split([' ', ',', '(', ')', '"']).any(|name| name == node))
+    }
+}

@@ -1,0 +1,104 @@
+// Polls the console's server, and shows the verdict and the panels.
+
+const PANELS = [
+  { title: "Nodes", commands: /^status/, view: nodesPanel, isWide: true },
+  { title: "Timeline", commands: /^why/, view: timelinePanel, isWide: true },
+  { title: "Alerts", commands: /^alerts/, view: alertsPanel },
+  { title: "Forecast", commands: /^forecast/, view: forecastPanel },
+  { title: "Data", commands: /^(explain|backup)/, view: dataPanel },
+  { title: "Applications", commands: /^app/, view: applicationsPanel },
+  { title: "Changes", commands: /^drift/, view: changesPanel },
+  { title: "Insights", commands: /^insights/, view: insightsPanel, isWide: true },
+];
+const PERIODS = { "15 min": 900, "1 h": 3600, "6 h": 21600, "24 h": 86400 };
+
+let state = { now: 0, sources: {} };
+let received = 0;
+let isConnected = true;
+let period = PERIODS["1 h"];
+
+const age = (source) => state.now - source.time + (Date.now() - received) / 1000;
+const isStale = (source) => !isConnected || source.error || (source.time && age(source) > 2 * source.interval + 40);
+const recordsOf = (command, ...types) => ofType(state.sources[command]?.records ?? [], ...types);
+
+function timelinePanel(records) {
+  const button = ([label, seconds]) => withProperties(h("button", label), {
+    id: `period-${seconds}`,
+    ariaPressed: seconds === period,
+    onclick() {
+      period = seconds;
+      show();
+    },
+  });
+  return [h("div.legend", Object.entries(PERIODS).map(button)), timelineView(records, period, 4)];
+}
+
+// Returns links to the panels that need attention even if the cluster is healthy.
+function reminders() {
+  return [
+    ["Alerts", "firing alerts", recordsOf("alerts", "alert").filter((alert) => !alert.is_silenced)],
+    ["Timeline", "incidents in 24 h", recordsOf("why", "incident").filter((incident) => !incident.is_planned)],
+    ["Forecast", "due soon", recordsOf("forecast", "prediction").filter((prediction) => prediction.is_due)],
+    ["Data", "stores without a backup", recordsOf("explain data", "store").filter((store) => !store.is_protected)],
+    ["Changes", "drifted", recordsOf("drift-check", "drift")],
+  ].map(([id, text, list]) => list.length && withProperties(h("a.badge.warning", `${text}: ${list.length}`), { href: `#${id}` }));
+}
+
+// Returns the tone, the headline and the details of the banner.
+function verdict() {
+  const [source, [status]] = [state.sources.status, recordsOf("status", "status")];
+  if (!isConnected) return ["neutral", "Disconnected", h("p", prose("This page is out of date. Start `hacluster console` again."))];
+  if (source && isStale(source)) return ["warning", "The state is unknown", h("p", source.error ?? "The last check is too old.")];
+  if (!status) return ["neutral", "Connecting to the nodes…"];
+  const lost = status.members.filter(isLost).map((member) => member.host);
+  const problems = [...status.troubles, ...status.unknown];
+  const loss = lost.length > 0 && `${lost.join(", ")} ${lost.length > 1 ? "are" : "is"} unreachable`;
+  const primary = status.members.find((member) => member.role === "leader" && member.health === "well");
+  const writes = primary ? `PostgreSQL runs with ${primary.host} as the primary.` : "";
+  const outages = status.outages.map((name) => name.replace(/^postgres$/, "PostgreSQL").replace(/^vip\.(.*)/, "the $1 VIP"));
+  const [tone, headline, effect] = {
+    healthy: ["good", "✓ Healthy", `All nodes respond. ${writes}`],
+    degraded: ["warning", `▲ Degraded: ${loss || problems[0]}`, `No service is known to be down. ${writes}`],
+    down: ["critical", `✕ Outage of ${outages.join(", ")}`, loss && `${loss}.`],
+    unknown: ["warning", `Partly unknown: ${loss || problems[0] || "a node is unreachable"}`, writes],
+  }[status.state];
+  const list = h("ul", problems.map((text) => h("li", prose(text))));
+  return [tone, headline, h("p", effect, " ", reminders()), problems.length > 0 && disclosure("problems", `Details (${problems.length})`, list)];
+}
+
+function showPanel({ title, commands, view, isWide }) {
+  const sources = Object.entries(state.sources).filter(([command]) => commands.test(command)).map(([, source]) => source);
+  if (!sources.length) return;
+  if (!document.getElementById(title)) {
+    const section = h(isWide ? "section.wide" : "section", h("header", h("h2", title), h("small")), h("div"));
+    document.querySelector("main").append(withProperties(section, { id: title }));
+    document.querySelector("nav").append(withProperties(h("a", title), { href: `#${title}` }));
+  }
+  const [section, loaded] = [document.getElementById(title), sources.filter((source) => source.time)];
+  section.querySelector("header small").textContent = [
+    section.classList.toggle("stale", sources.some(isStale)) && "Stale",
+    loaded.length && `updated ${span(Math.round(Math.max(...loaded.map(age))))} ago`,
+    ...sources.map((source) => source.error ?? (!source.time && "loading…")),
+  ].filter(Boolean).join(" · ");
+  if (loaded.length) redraw(section.lastChild, view(loaded.flatMap((source) => source.records)));
+}
+
+function show() {
+  const [tone, headline, ...details] = verdict();
+  document.title = `${headline} · ${document.querySelector("h1").textContent}`;
+  redraw(document.getElementById("verdict"), h(`div.banner.${tone}`, h("h2", prose(headline)), details));
+  PANELS.forEach(showPanel);
+}
+
+async function poll() {
+  try {
+    state = await (await fetch(`/state${location.search}`, { signal: AbortSignal.timeout(8000) })).json();
+    [received, isConnected] = [Date.now(), true];
+  } catch {
+    isConnected = false;
+  }
+  setTimeout(poll, 2000);
+  show();
+}
+
+poll();

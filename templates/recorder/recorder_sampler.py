@@ -1,0 +1,27 @@
+"""Managed by hacluster. Stores one sample of the gauges and of the query statistics."""
+
+import time
+
+import recorder_gauges as gauges
+import recorder_statements as statements
+import recorder_store as store
+from recorder_sql import QueryError, servers
+
+
+def main() -> None:
+    local = servers(store.settings()["ports"])
+    errors: list[str] = []
+    values = {gauges.series_name(gauge): gauge["value"] for gauge in gauges.measure(local, errors)}
+    store.append(store.SAMPLES / "gauges", {"time": time.time(), "values": values})
+    for server in local:
+        try:
+            statements.record(server)
+        except QueryError as error:
+            errors.append(str(error))
+    # A server that is down has its own alert, so it does not fail this job.
+    for message in errors:
+        print(message)
+
+
+if __name__ == "__main__":
+    main()
