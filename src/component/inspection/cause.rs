@@ -79,6 +79,10 @@ impl Interruption<'_> {
                 "unknown",
                 format!("{node} stopped responding; the cause is unknown while it is unreachable"),
             ),
+            Some(node) if !self.timeline.has_journal(node, self.start) => Cause::fault(
+                "unknown",
+                format!("the cause is unknown, because the journal of {node} begins later"),
+            ),
             _ => Cause::fault("unknown", "the cause is unknown"),
         })
     }
@@ -118,7 +122,8 @@ impl Interruption<'_> {
     }
 
     fn operation(&self) -> Option<Cause> {
-        if self.at_start(EventKind::Switchover).is_some() {
+        let is_requested = self.command().is_some_and(|command| command.starts_with("switchover"));
+        if is_requested || self.at_start(EventKind::Switchover).is_some() {
             if let Some(event) =
                 self.find(EventKind::HandBack, self.end + LOG_DELAY).filter(|event| event.time > self.start)
             {

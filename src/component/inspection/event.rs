@@ -22,6 +22,7 @@ pub(crate) enum EventKind {
     HandBack,
     IoError,
     JournalStart,
+    NewTimeline,
     NotRunning,
     OomCounter,
     OomKill,
@@ -87,8 +88,13 @@ impl NodeEvent {
 
     /// Returns whether the event is of interest by itself, and not only as evidence.
     pub(crate) fn is_listed(&self) -> bool {
-        use EventKind::{EtcdLeader, EtcdLeaderLost, EtcdStopped, Following, RunEnded, Streaming};
-        !matches!(self.kind, EtcdLeader | EtcdLeaderLost | EtcdStopped | Following | RunEnded | Streaming)
+        use EventKind::{
+            EtcdLeader, EtcdLeaderLost, EtcdStopped, Following, NewTimeline, RunEnded, Streaming,
+        };
+        !matches!(
+            self.kind,
+            EtcdLeader | EtcdLeaderLost | EtcdStopped | Following | NewTimeline | RunEnded | Streaming
+        )
     }
 
     /// Returns the operator and the command of a run.

@@ -23,15 +23,18 @@ impl LostCommits {
         let Some(former) = former else {
             return Self::unknown("unknown: the journals do not name the former primary");
         };
+        if !timeline.is_reachable(former) {
+            return Self::unknown(format!("not known yet: {former} is unreachable"));
+        }
         let none = Self { transactions: Some(0), summary: "none".to_owned(), wal: None };
         let number = |event: &NodeEvent| event.subject.parse::<u32>().ok();
-        let mut is_overwritten = false;
+        let mut is_overwritten = !timeline.has_journal(former, promotion.time);
         for event in timeline.between(promotion.time, f64::MAX).filter(|event| event.node == former) {
             match (event.kind, &event.wal) {
                 (_, Some(wal)) => {
                     return Self::from_wal(wal, timeline.was_synchronous(&promotion.node, promotion.time));
                 }
-                (EventKind::Rewind | EventKind::Cloned | EventKind::JournalStart, _) => is_overwritten = true,
+                (EventKind::Rewind | EventKind::Cloned, _) => is_overwritten = true,
                 // A server can follow a later timeline only if that timeline has all its WAL.
                 (EventKind::Streaming | EventKind::Promoted, _) if number(event) >= number(promotion) => {
                     let summary = format!("unknown: the WAL of {former} was replaced before it was counted");
@@ -40,8 +43,7 @@ impl LostCommits {
                 _ => {}
             }
         }
-        let state = if timeline.is_reachable(former) { "has not rejoined" } else { "is unreachable" };
-        Self::unknown(format!("not known yet: {former} {state}"))
+        Self::unknown(format!("not known yet: {former} has not rejoined"))
     }
 
     fn from_wal(wal: &KeptWal, is_synchronous: bool) -> Self {

@@ -97,6 +97,15 @@ fn a_series_of_oom_kills_is_one_incident() {
 }
 
 #[test]
+fn reinstalling_the_new_primary_changes_neither_the_cause_nor_the_lost_commits() {
+    let entries = "a 0 =primary; c 80-120 power_loss; a 85 etcd_leader_lost; a 100 dcs_lost; a 100 =down; a 125 etcd_leader; \
+        a 130 =up; c 131 new_timeline 2; c 133 following b; a 140 wal_kept; b 900 journal_start";
+    assert_eq!(causes(entries), [("quorum_lost", Some(30.0))]);
+    let promotion = &analyse(entries, &BTreeMap::new())[0].promotions[0];
+    assert_eq!((&*promotion.to, promotion.lost_commits.transactions), ("b", Some(7)));
+}
+
+#[test]
 fn clock_skew_is_removed() {
     let incidents = analyse(&format!("{FAILOVER}; a 597-800 power_loss"), &[("a".to_owned(), 500.0)].into());
     assert_eq!(incidents.iter().map(|one| one.cause.name).collect::<Vec<_>>(), ["power_loss"]);
@@ -104,9 +113,11 @@ fn clock_skew_is_removed() {
 
 #[test]
 fn commits_count_as_safe_only_with_evidence() {
-    let synchronous = FAILOVER.replace("b 0 =up", "b 0 =up ANY 1 (\"b\",c)");
+    let synchronous = FAILOVER.replace("c 0 =up", "c 1 =up ANY 1 (\"b\",c)");
     for (failover, events, count, summary) in [
         (FAILOVER, "c 131 streaming 2", None, "not known yet: a is unreachable"),
+        (FAILOVER, "c 500 new_timeline 3; c 501 following a", None, "not known yet"),
+        (FAILOVER, "c 500 new_timeline 3; c 501 following a; a 900 journal_start", None, "unknown"),
         (FAILOVER, "a 200 streaming 1", None, "not known yet: a has not rejoined"),
         (FAILOVER, "a 200 streaming 2", Some(0), "none"),
         (FAILOVER, "a 190 rewind; a 200 streaming 2; a 900 wal_kept", None, "unknown"),

@@ -45,6 +45,7 @@ impl Timeline {
         }
         self.events.sort_by(|one, other| one.time.total_cmp(&other.time));
         self.merge_cluster_events();
+        self.events.extend(self.unlogged_promotions());
         self.events.extend(self.quorum_losses());
         self.events.sort_by(|one, other| one.time.total_cmp(&other.time));
     }
@@ -69,14 +70,46 @@ impl Timeline {
         }
     }
 
+    /// Returns the promotions that only replicas logged, because the promoted node is unreachable or was reinstalled.
+    fn unlogged_promotions(&self) -> Vec<NodeEvent> {
+        let of_kind = |kind| self.events.iter().filter(move |event| event.kind == kind);
+        let mut known: BTreeSet<&String> = of_kind(EventKind::Promoted).map(|event| &event.subject).collect();
+        let infer = |switch: &NodeEvent| {
+            let is_next = |event: &&NodeEvent| {
+                event.node == switch.node && event.overlaps(switch.time, switch.time + 30.0)
+            };
+            let node = of_kind(EventKind::Following).find(is_next)?.subject.clone();
+            let text = format!("became the primary, according to {}", switch.node);
+            // A replica switches a moment after the promotion.
+            let outage = self.availability(switch.time - ELECTION_SECONDS, switch.time).outages.pop();
+            let time = outage.map_or(switch.time, |(_, end)| end - 0.1);
+            (!self.has_journal(&node, time)).then(|| NodeEvent {
+                time,
+                node,
+                text,
+                kind: EventKind::Promoted,
+                ..switch.clone()
+            })
+        };
+        of_kind(EventKind::NewTimeline)
+            .filter(|switch| known.insert(&switch.subject))
+            .filter_map(infer)
+            .collect()
+    }
+
+    pub(super) fn has_journal(&self, node: &str, time: f64) -> bool {
+        let is_start = |event: &NodeEvent| event.kind == EventKind::JournalStart && event.node == node;
+        self.is_reachable(node) && !self.between(time, f64::MAX).any(is_start)
+    }
+
     /// Returns the periods in which no reachable etcd member had a leader.
     fn quorum_losses(&self) -> Vec<NodeEvent> {
         use EventKind::{EtcdLeader, EtcdLeaderLost, EtcdStopped, Frozen, PowerLoss, Shutdown};
         let mut with_leader: BTreeSet<&String> =
-            self.voters.iter().filter(|node| self.is_reachable(node)).collect();
+            self.voters.iter().filter(|node| self.has_journal(node, f64::MIN)).collect();
         let mut losses = Vec::<NodeEvent>::new();
         for event in self.events.iter().filter(|event| self.voters.contains(&event.node)) {
-            if event.kind == EtcdLeader {
+            if matches!(event.kind, EtcdLeader | EventKind::JournalStart) {
                 with_leader.insert(&event.node);
                 if let Some(loss) = losses.last_mut() {
                     loss.until = Some(loss.end().min(event.time));
@@ -133,10 +166,14 @@ impl Timeline {
         })
     }
 
-    /// Returns whether `node` was a synchronous standby when it last reached a primary before `time`.
+    /// Returns whether `node` was a synchronous standby before `time`, in the latest record of any replica.
     pub(super) fn was_synchronous(&self, node: &str, time: f64) -> bool {
-        let mut changes = self.states.get(node).into_iter().flatten();
-        let last = changes.rfind(|change| change.time < time && change.state == WatcherState::Up);
+        let earlier = self
+            .states
+            .values()
+            .flatten()
+            .filter(|change| change.time < time - 2.0 && change.state == WatcherState::Up);
+        let last = earlier.max_by(|one, other| one.time.total_cmp(&other.time));
         last.is_some_and(|change| change.standbys.split([' ', ',', '(', ')', '"']).any(|name| name == node))
     }
 }

@@ -59,7 +59,7 @@ function verdict() {
   const [tone, headline, effect] = {
     healthy: ["good", "✓ Healthy", `All nodes respond. ${writes}`],
     degraded: ["warning", `▲ Degraded: ${loss || problems[0]}`, `No service is known to be down. ${writes}`],
-    down: ["critical", `✕ Outage of ${outages.join(", ")}`, loss && `${loss}.`],
+    down: ["critical", `✕ Outage of ${new Intl.ListFormat("en").format(outages)}`, loss && `${loss}.`],
     unknown: ["warning", `Partly unknown: ${loss || problems[0] || "a node is unreachable"}`, writes],
   }[status.state];
   const list = h("ul", problems.map((text) => h("li", prose(text))));

@@ -1,6 +1,6 @@
 // The console's panels. Each function takes the records of one or more commands.
 
-const HEALTH_TONES = { well: "good", broken: "critical", unknown: "neutral" };
+const HEALTH_TONES = { well: "good", broken: "warning", unknown: "neutral" };
 const isLost = (member) => !member.answers && member.health !== "well";
 const isLeader = (member) => /^(standby.)?leader/.test(member.role ?? "") && !isLost(member);
 
@@ -8,22 +8,26 @@ function nodeCard(status, node) {
   const member = status.members.find((one) => one.host === node.name) ?? { health: "unknown" };
   const heading = h("h3", node.name, h("small", node.address));
   if (isLost(member)) {
-    const cause = status.unreachable.find(([host]) => host === node.name)?.[1];
+    const cause = status.unreachable.find(([host]) => host === node.name)?.[1].split("\n")[0];
     return h("article.node.critical", heading, h("p", badge("critical", "✕ Unreachable")), h("small", cause));
   }
   const vips = Object.entries(status).filter(([key, vip]) => key.endsWith("vip") && vip?.holders?.includes(node.name));
   const services = status.services.filter((service) => service.host === node.name);
   const failing = services.filter((service) => service.health !== "well");
-  const tone = failing.some((service) => service.health === "broken") ? "critical" : HEALTH_TONES[member.health];
+  const tone = failing.some((service) => service.health === "broken") ? "warning" : HEALTH_TONES[member.health];
   const lag = !isLeader(member) && member.lag && member.lag !== "-" && `, lag ${member.lag}`;
+  const effectView = (effect) => {
+    const text = effect.replace("tolerated: ", "").replace(/writes continue/, isLeader(member) ? "writes resume after a failover" : "$&");
+    return h(/: (no |unavailable)/.test(effect) ? "p.outage" : "p", prose(text));
+  };
   return h(`article.node.${tone}`, heading,
-    h("p", member.role && badge(isLeader(member) ? "info" : "neutral", member.role === "leader" ? "★ primary" : member.role),
-      vips.map(([, vip]) => badge("info", `VIP ${vip.address}`)), tone === "critical" && badge(tone, "unhealthy")),
-    member.state && h("div", `PostgreSQL: ${member.state}`, lag),
+    h("p", member.role && badge(isLeader(member) ? "info" : "neutral", member.role === "leader" ? "★ primary" : member.role.replace("_", " ")),
+      vips.map(([, vip]) => badge("info", `VIP ${vip.address}`)), tone === "warning" && badge(tone, "unhealthy")),
+    member.state && h("div", `PostgreSQL: ${member.state}`, tone === "warning" && member.state === "running" ? "" : lag),
     h("small", [member.etcd && "etcd", ...new Set(services.map((service) => service.component))].filter(Boolean).join(" · ")),
     failing.map((service) => h("div", badge(HEALTH_TONES[service.health], `${service.unit} ${service.state}`))),
     h("footer", h("small", `If ${node.name} fails${status.members.some(isLost) ? " too" : ""}`),
-      orElse(node.next_loss.map((effect) => h("p", prose(effect))), "No outage.")));
+      orElse(node.next_loss.map(effectView), "No outage.")));
 }
 
 function nodesPanel(records) {
@@ -42,7 +46,7 @@ function dataPanel(records) {
   const ranges = ofType(records, "backups").flatMap((backups) => (backups.ranges ?? []).map((one) => range(backups, one)).reverse());
   const store = (one) => item(
     [badge(one.is_protected ? "neutral" : "warning", one.is_protected ? one.store : `${one.store}: no backup`), one.backup],
-    [`Copies: ${one.copies}. Lost with all its nodes: ${one.loss}. `, one.restore && h("code", one.restore)]);
+    [prose(`Copies: ${one.copies}. Lost with all its nodes: ${one.loss}. `), one.restore && h("code", one.restore)]);
   return [
     ofType(records, "backup_problem").map((problem) => item([badge("critical", "problem"), prose(problem.message)])),
     orElse(ofType(records, "store").map(store), "The inventory has no persistent data."),

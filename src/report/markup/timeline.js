@@ -62,16 +62,17 @@ function incidentView(incident) {
     downtime > 0 && badge(incident.is_planned ? "neutral" : "warning", `${span(downtime)} without writes`),
     downtime === null && badge("neutral", "downtime not recorded"),
     lost > 0 && badge("critical", `lost transactions: ${lost}`),
-    counts.includes(null) && badge("neutral", "lost commits unknown"),
+    counts.includes(null) && incident.cause !== "restore" && badge("neutral", "lost commits unknown"),
   ], promotions.map(promotionView), change && h("p", `Last change: ${change.text} at ${date(change.time)}.`), eventTable(incident.evidence));
 }
 
 function timelineView(records, seconds, shownIncidents) {
-  const { since, until, time_zone } = ofType(records, "timeline")[0];
+  const { since, until, time_zone, states } = ofType(records, "timeline")[0];
   timeZone = time_zone ?? "UTC";
   const [incidents, events] = [ofType(records, "incident"), ofType(records, "node_event")];
+  const first = Math.min(until - 300, ...[events, ...Object.values(states)].map((list) => list[0]?.time ?? until));
   return [
-    lanes(records, Math.max(since, until - seconds)),
+    lanes(records, Math.max(since, first, until - seconds)),
     incidents.length ? folded("incidents", incidents.map(incidentView).reverse(), shownIncidents) : item(`No incidents since ${date(since)}.`),
     disclosure("events", `All ${events.length} events`, eventTable(events), caveats(ofType(records, "note"))),
     caveats(ofType(records, "unreadable")),

@@ -79,5 +79,7 @@ def main(fields: Json) -> None:
     changes = [one["time"] for one in events + states if one.get("kind", one.get("state")) in ("promoted", "down")]
     with source("journal"):
         for at in sorted(changes)[-20:]:
-            events.extend(journal.leader_before(at))
+            events += journal.followed_leaders(at - 300, at)[-1:]
+        for at in [event["time"] for event in events if event["kind"] == "new_timeline"][-20:]:
+            events += journal.followed_leaders(at, at + 30)[:1]
     respond({"events": events, "states": states})

@@ -13,6 +13,7 @@ from hacluster_node import Failure, execute
 # The messages of each source, by the kind of event. A pattern's group is the event's subject.
 PATRONI = {
     "promoted": r"LOG:  selected new timeline ID: (\d+)",
+    "new_timeline": r"LOG:  new target timeline is (\d+)",
     "streaming": r"LOG:  (?:re)?started (?:streaming WAL|WAL streaming) .* on timeline (\d+)",
     "crash": r"LOG:  [\w ]+ \(PID \d+\) was terminated by signal (\d+)",
     "archive_failed": r"LOG:  archive command failed",
@@ -99,9 +100,10 @@ def boots(since: float) -> Iterator[Json]:
         yield {"time": start, "kind": "boot" if previous else "journal_start"}
 
 
-def leader_before(at: float) -> Iterator[Json]:
-    """Yields the last leader that this node followed in the ten minutes before a time."""
-    pattern = r"a secondary, and following a leader \((.*)\)"
-    period = [f"--since=@{at - 600:.0f}", f"--until=@{at:.6f}"]
-    for seen, message in list(entries("_SYSTEMD_UNIT=patroni.service", *period, f"--grep={pattern}"))[-1:]:
-        yield {"time": seen, "kind": "following", "subject": re.findall(pattern, message)[0]}
+def followed_leaders(since: float, until: float) -> list[Json]:
+    pattern, period = (
+        r"a secondary, and following a leader \((.*)\)",
+        [f"--since=@{since:.6f}", f"--until=@{until:.6f}"],
+    )
+    found = entries("_SYSTEMD_UNIT=patroni.service", *period, f"--grep={pattern}")
+    return [{"time": at, "kind": "following", "subject": re.findall(pattern, message)[0]} for at, message in found]

@@ -67,7 +67,7 @@ def check(browser, url, console, primary, *kill):
     subprocess.run(kill, check=True)
     browser.wait_for("#verdict", f"{primary} is unreachable")
     browser.screenshot("failover")
-    browser.wait_for("#Timeline", f"not known yet: {primary}")
+    browser.wait_for("#Timeline details", f"not known yet: {primary}")
     browser.wait_for("#verdict", f"Degraded: {primary} is unreachable")
     browser.evaluate("document.getElementById('theme').focus()")
     keys = [{"type": kind, "value": " "} for kind in ("keyDown", "keyUp")]

@@ -144,6 +144,22 @@ lost_commits() {
     done
 }
 
+# The former primary is cloned again instead of being rewound.
+reinit() {
+    start_incident
+    stop_client
+    lab sh "$victim" chmod -x /usr/local/sbin/hacluster-pg-rewind
+    stop_replication
+    sql -c 'set synchronous_commit = local; insert into payments values (1)'
+    lab kill "$victim"
+    eventually sql -c 'select 1'
+    lab boot "$victim"
+    eventually prints 0 running lab sh "$victim" "patronictl list | grep $victim"
+    hacluster reinit "$victim" --auto-approve
+    lab sh "$victim" chmod +x /usr/local/sbin/hacluster-pg-rewind
+    has_incident '.promotions[0].lost_commits.wal.transactions == 1'
+}
+
 restore() {
     start_incident
     hacluster restore "$since" --confirm shop
