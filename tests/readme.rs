@@ -184,7 +184,8 @@ fn messages_suggest_only_existing_commands() {
             let args = ["hacluster"]
                 .into_iter()
                 .chain(command.split_whitespace().take_while(|word| !word.starts_with(['|', '<'])));
-            let parsed = Cli::try_parse_from(args.chain(["--help"])).unwrap_err();
+            // After `--`, the flag is an argument of a valid command.
+            let Err(parsed) = Cli::try_parse_from(args.chain(["--help"])) else { continue };
             // An invalid value is accepted, because the value may be a placeholder.
             let known = matches!(parsed.kind(), ErrorKind::DisplayHelp | ErrorKind::ValueValidation);
             assert!(known, "{name}: {command}: {parsed}");

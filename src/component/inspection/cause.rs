@@ -133,7 +133,7 @@ impl Interruption<'_> {
                 ));
             }
             let origin =
-                self.command().map(|command| format!(" by `hacluster {command}`")).unwrap_or_default();
+                self.command().map(|command| format!(" by the command `{command}`")).unwrap_or_default();
             return Some(Cause::planned("switchover", format!("a planned switchover{origin}")));
         }
         match self.command()? {
@@ -141,7 +141,7 @@ impl Interruption<'_> {
             command
                 if ["upgrade", "restart", "drill", "dr "].iter().any(|name| command.starts_with(name)) =>
             {
-                Some(Cause::planned("operation", format!("a run of `hacluster {command}`")))
+                Some(Cause::planned("operation", format!("a run of the command `{command}`")))
             }
             _ => None,
         }

@@ -173,9 +173,9 @@ impl Gauge {
         let flag = if self.component == "postgres" {
             String::new()
         } else {
-            format!(" --component {}", self.component)
+            format!("--component {} ", self.component)
         };
-        format!("{condition}run `hacluster psql{flag} {}`", words(["-d", &self.database, "-c", sql]))
+        format!("{condition}run `hacluster psql {flag}{}`", words(["-d", &self.database, "-c", sql]))
     }
 
     fn format(&self, amount: f64) -> String {

@@ -124,7 +124,7 @@ without_recorder() {
     apply
     is_converged
     start_incident
-    hacluster switchover "$(successor)" --auto-approve
+    hacluster switchover --auto-approve
     stop_client
     eventually has_incident '.cause == "switchover" and .downtime_seconds == null and .promotions[0].lost_commits.transactions == 0'
 }
