@@ -81,7 +81,7 @@ impl Lab {
             HostOs::Bookworm => ("bookworm", "0"),
         };
         // A disk in memory would count against the memory limit of a host that runs containers.
-        let call = if containers == "1" { call.env("HACLUSTER_LAB_STORE", "disk") } else { call };
+        let call = if containers == "1" { call.env("HACLUSTER_LAB_STORE", "volume") } else { call };
         call.env("HACLUSTER_LAB_CACHE", &self.cache)
             .env("HACLUSTER_LAB_IMAGES", &self.images)
             .env("HACLUSTER_LAB_NAMESPACE", &self.namespace)

@@ -5,7 +5,7 @@
 MACHINE_PACKAGES=(
     systemd-container mmdebstrap dpkg-dev debian-archive-keyring gpg gpgv
     iproute2 util-linux procps openssh-client nftables iptables arping iputils-ping tcpdump curl jq
-    binutils xz-utils
+    binutils xz-utils e2fsprogs
     postgresql-client python3-psycopg2 python3-aiosmtpd redis-tools bind9-dnsutils libfaketime
 )
 

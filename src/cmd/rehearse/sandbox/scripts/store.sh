@@ -5,6 +5,7 @@
 # redirect_dir lets a host rename a directory from a snapshot, as it can on a real disk.
 OVERLAY_OPTIONS=index=off,metacopy=off,redirect_dir=on
 MEMORY_WANTED_MIB=8192 # below this much available memory the hosts write to disk
+VOLUME_SIZE=64G
 
 overlay_works_in() {
     local probe=$1/probe works=1
@@ -21,10 +22,18 @@ store_kind() {
     local available
     available=$(awk '/^MemAvailable/ { print int($2 / 1024) }' /proc/meminfo)
     case ${HACLUSTER_LAB_STORE:-auto} in
-        memory | disk) say "$HACLUSTER_LAB_STORE" ;;
+        memory | disk | volume) say "$HACLUSTER_LAB_STORE" ;;
         auto) if ((available >= MEMORY_WANTED_MIB)); then say memory; else say disk; fi ;;
-        *) die "HACLUSTER_LAB_STORE is memory, disk or auto" ;;
+        *) die "HACLUSTER_LAB_STORE is memory, disk, volume or auto" ;;
     esac
+}
+
+# Mounts a sparse file as the store. On a plain directory, the hosts would see how full the machine's disk is, and
+# their alerts and kubelets would react to it.
+mount_volume() {
+    truncate -s "$VOLUME_SIZE" "$STORE.img" &&
+        mkfs.ext4 -qF -m 0 -O ^has_journal -E nodiscard,lazy_itable_init "$STORE.img" &&
+        mount -o loop,nobarrier,noinit_itable "$STORE.img" "$STORE"
 }
 
 ensure_store() {
@@ -32,6 +41,10 @@ ensure_store() {
     [[ -e $STORE/kind ]] && return
     kind=$(store_kind)
     mkdir -p "$STORE"
+    if [[ $kind == volume ]] && ! mount_volume; then
+        note "cannot mount a loop device: the hosts write to the file system of $STORE"
+        kind=disk
+    fi
     if [[ $kind == disk ]] && ! overlay_works_in "$STORE"; then
         note "no overlay on the file system of $STORE: the hosts write to memory"
         kind=memory
@@ -42,7 +55,7 @@ ensure_store() {
 
 remove_store() {
     if mountpoint -q "$STORE"; then umount "$STORE"; fi
-    rm -rf --one-file-system "$STORE"
+    rm -rf --one-file-system "$STORE" "$STORE.img"
 }
 
 root_of() { say "$RUN/hosts/$1/root"; }
