@@ -15,7 +15,7 @@ use super::key_effects::{base_inventory, set_value};
 mod promtool;
 mod series;
 
-use promtool::{messages, mismatch, only, report_unless};
+use promtool::{fires_exactly, is_one, messages, mismatch, only, report_unless};
 
 #[derive(Deserialize)]
 struct Cases {
@@ -148,7 +148,11 @@ fn an_alert_ends_only_when_its_recovery_is_measured() {
             end,
         );
         let has_ended = format!(r#"absent(sum(ALERTS{{alertname="{name}"}}))"#);
-        report_unless(rules, &input, &[(fired_throughout(name, 1200), back_at), (has_ended, end)])
+        report_unless(
+            rules,
+            &input,
+            &[is_one(&fired_throughout(name, 1200), back_at), is_one(&has_ended, end)],
+        )
     });
 }
 
@@ -226,11 +230,10 @@ fn a_fault_fires_only_the_alert_for_its_cause() {
         let is_lasting = |alert: &String| {
             let firing = format!(r#"ALERTS{{alertname="{alert}", alertstate="firing"}}"#);
             let changes = format!("changes((count({firing}) or vector(0))[720s:10s])");
-            (format!("{changes} * count(count_over_time({firing}[720s]))"), 720)
+            is_one(&format!("{changes} * count(count_over_time({firing}[720s]))"), 720)
         };
-        let checks: Vec<_> = lasts.iter().map(is_lasting).collect();
-        let interruption = || (!checks.is_empty()).then(|| report_unless(&rules, &input, &checks))?;
-        if let Some(report) = mismatch(&rules, &series, 720, &fires).or_else(interruption) {
+        let checks: Vec<_> = lasts.iter().map(is_lasting).chain([fires_exactly(&fires, 720)]).collect();
+        if let Some(report) = report_unless(&rules, &input, &checks) {
             writeln!(failures, "{name}: {report}").unwrap();
         }
     }

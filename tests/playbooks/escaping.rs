@@ -54,6 +54,16 @@ const SHAPES: [fn(&str) -> Value; 7] = [
     |text| entry(&format!("/{text}"), "nas:/y"),
 ];
 
+/// Keys and the templates that they must reach, which shows that the test finds values at all.
+const KNOWN_ARRIVALS: [(&str, &str); 6] = [
+    ("s3.bucket", "sh"),
+    ("s3.prefix", "backup/pgbackrest.conf.j2"),
+    ("timescaledb.parameters", "timescaledb/postgresql.conf.j2"),
+    ("postgres.parameters", "patroni/dcs.json.j2"),
+    ("app.env", "app/objects.yaml.j2"),
+    ("pihole.url", "pihole/names.sh.j2"),
+];
+
 /// Returns whether the type of a key accepts a TOML value.
 type Accepts = fn(&str) -> bool;
 
@@ -241,7 +251,11 @@ fn fits_into_url(text: &str) -> bool {
 /// value for each tag.
 fn fill_keys(document: &mut Table, random: &mut StdRng) -> BTreeMap<String, (String, String)> {
     let (mut sent, mut misplaced) = (BTreeMap::new(), Vec::new());
-    for (path, accepts) in leaf_keys() {
+    // Each key takes a parse of the whole inventory.
+    let sampled = crate::tier::sample(leaf_keys().into_iter().map(|(path, _)| path), 4);
+    let is_chosen =
+        |path: &String| sampled.contains(path) || KNOWN_ARRIVALS.iter().any(|(key, _)| key == path);
+    for (path, accepts) in leaf_keys().into_iter().filter(|(path, _)| is_chosen(path)) {
         for shape in SHAPES {
             let tag = format!("zq{:03}", sent.len());
             let candidates = SAMPLES.into_iter().filter_map(|sample| {
@@ -299,15 +313,8 @@ fn an_accepted_string_arrives_unchanged() {
             assert_eq!(refusals, []);
             arrived.extend(read_back(&texts, &sent));
         }
-        for expected in [
-            "s3.bucket in sh",
-            "s3.prefix in backup/pgbackrest.conf.j2",
-            "timescaledb.parameters in timescaledb/postgresql.conf.j2",
-            "postgres.parameters in patroni/dcs.json.j2",
-            "app.env in app/objects.yaml.j2",
-            "pihole.url in pihole/names.sh.j2",
-        ] {
-            assert!(arrived.contains(expected), "{expected}: {arrived:#?}");
+        for (key, template) in KNOWN_ARRIVALS {
+            assert!(arrived.contains(&format!("{key} in {template}")), "{key} in {template}: {arrived:#?}");
         }
     });
 }

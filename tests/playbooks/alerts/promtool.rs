@@ -61,9 +61,9 @@ fn run(rules: &str, input: &Input, mut test: Value) -> Option<String> {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("rules.yml"), rules).unwrap();
     fs::write(dir.path().join("test.yml"), file.to_string()).unwrap();
-    // Garbage collection would take a quarter of the CPU time.
+    // Garbage collection would take a quarter of the CPU time, and idle threads a tenth.
     let output = Command::new("promtool")
-        .env("GOGC", "1000")
+        .envs([("GOGC", "400"), ("GOMAXPROCS", "1")])
         .args(["test", "rules", "test.yml"])
         .current_dir(&dir)
         .output();
@@ -73,20 +73,28 @@ fn run(rules: &str, input: &Input, mut test: Value) -> Option<String> {
         .then(|| String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into())
 }
 
-/// Returns promtool's report if the alerts that fire on `series` are not exactly `expected`.
-pub(super) fn mismatch(rules: &str, series: &[String], seconds: u64, expected: &[String]) -> Option<String> {
+/// Returns a check that the alerts that fire in the first `seconds` are exactly `expected`.
+pub(super) fn fires_exactly(expected: &[String], seconds: u64) -> Value {
     let fired =
         format!(r#"group by (alertname) (count_over_time(ALERTS{{alertstate="firing"}}[{seconds}s]))"#);
     let sample = |name: &String| json!({ "labels": format!(r#"{{alertname="{name}"}}"#), "value": 1 });
     let samples: Vec<_> = expected.iter().map(sample).collect();
-    let check = json!({ "expr": fired, "eval_time": format!("{seconds}s"), "exp_samples": samples });
-    run(rules, &series::parse_all(series, seconds), json!({ "promql_expr_test": [check] }))
+    json!({ "expr": fired, "eval_time": format!("{seconds}s"), "exp_samples": samples })
 }
 
-/// Returns promtool's report unless each query returns 1 at its time.
-pub(super) fn report_unless(rules: &str, input: &Input, queries: &[(String, u64)]) -> Option<String> {
-    let check = |(query, seconds): &(String, u64)| json!({ "expr": query, "eval_time": format!("{seconds}s"), "exp_samples": [{ "labels": "{}", "value": 1 }] });
-    run(rules, input, json!({ "promql_expr_test": queries.iter().map(check).collect::<Vec<_>>() }))
+/// Returns a check that `query` is 1 after `seconds`.
+pub(super) fn is_one(query: &str, seconds: u64) -> Value {
+    json!({ "expr": query, "eval_time": format!("{seconds}s"), "exp_samples": [{ "labels": "{}", "value": 1 }] })
+}
+
+/// Returns promtool's report unless all `checks` pass. One evaluation of the rules serves all of them.
+pub(super) fn report_unless(rules: &str, input: &Input, checks: &[Value]) -> Option<String> {
+    run(rules, input, json!({ "promql_expr_test": checks }))
+}
+
+/// Returns promtool's report if the alerts that fire on `series` are not exactly `expected`.
+pub(super) fn mismatch(rules: &str, series: &[String], seconds: u64, expected: &[String]) -> Option<String> {
+    report_unless(rules, &series::parse_all(series, seconds), &[fires_exactly(expected, seconds)])
 }
 
 /// Returns the summary and the command of each firing series of an alert. promtool prints them only in the report
