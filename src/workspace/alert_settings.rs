@@ -15,10 +15,8 @@ pub(crate) fn check(inventory: &Inventory, playbooks: &[Playbook]) -> Vec<Proble
     let alerts = || playbooks.iter().flat_map(|playbook| &playbook.monitoring().alerts);
     let find = |path: &str, name: &str| {
         alerts().find(|alert| alert.name.get_ref() == name).ok_or_else(|| {
-            let help = match nearest(name, alerts().map(|alert| alert.name.get_ref().as_str())) {
-                Some(near) => format!("did you mean {near}?"),
-                None => "docs/reference/alerts.md lists the built-in alerts".to_owned(),
-            };
+            let help =
+                name_hint(name, &alerts().map(|alert| alert.name.get_ref().as_str()).collect::<Vec<_>>());
             inventory.problem(CODE, path, format!("no alert is named {name}")).help(help)
         })
     };
@@ -35,6 +33,25 @@ pub(crate) fn check(inventory: &Inventory, playbooks: &[Playbook]) -> Vec<Proble
     invalid_thresholds.chain(unknown_names).collect()
 }
 
+/// Returns the hint for an unknown alert name, which is misspelled or comes from another rule set.
+fn name_hint(name: &str, known: &[&str]) -> String {
+    const REFERENCE: &str = "docs/reference/alerts.md lists the built-in alerts";
+    if let Some(near) = nearest(name, known.iter().copied()) {
+        return format!("did you mean {near}?");
+    }
+    // The first word of a built-in name is its subject, such as Disk or Redis.
+    let has_subject = |other: &&str| {
+        let end = other.char_indices().skip(1).find(|(_, c)| c.is_uppercase()).map(|(at, _)| at);
+        end.is_some_and(|end| name.to_lowercase().contains(&other[..end].to_lowercase()))
+    };
+    let related: Vec<&str> = known.iter().copied().filter(has_subject).collect();
+    if related.is_empty() {
+        REFERENCE.to_owned()
+    } else {
+        format!("use one of {}; {REFERENCE}", related.join(", "))
+    }
+}
+
 /// Returns the message and the hint if `value` is not a valid threshold for `alert`.
 fn threshold_error(alert: &Alert, value: u64) -> Option<(String, String)> {
     let name = &alert.name;
@@ -46,4 +63,13 @@ fn threshold_error(alert: &Alert, value: u64) -> Option<(String, String)> {
         let help = format!("write a number from 1 to 99; the default is {default}");
         (format!("the threshold of {name} is a percentage, but is set to {value}"), help)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_name_of_another_rule_set_gets_the_alerts_of_its_subject() {
+        let hint = super::name_hint("HostOutOfDiskSpace", &["DiskAlmostFull", "NodeDown", "DiskFillingUp"]);
+        assert!(hint.starts_with("use one of DiskAlmostFull, DiskFillingUp;"), "{hint}");
+    }
 }

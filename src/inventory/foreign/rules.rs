@@ -42,11 +42,14 @@ pub(in crate::inventory) fn find(table: &str, name: &str) -> Vec<&'static Rule> 
     RULES.iter().filter(|rule| rule.names.contains(&name)).filter(applies).collect()
 }
 
-/// Converts a key such as `maxReplicas` or `cluster-cidr` to lower case with underscores.
+/// Converts a key such as `maxReplicas`, `targetCPUUtilization` or `cluster-cidr` to lower case with underscores.
 pub(in crate::inventory) fn normalize(word: &str) -> String {
     let (mut name, mut previous) = (String::new(), '_');
-    for c in word.chars() {
-        if c.is_ascii_uppercase() && previous.is_ascii_lowercase() {
+    for (at, c) in word.char_indices() {
+        // One letter after an acronym is a plural, as in `allowedIPs`.
+        let starts_word = word.bytes().skip(at + 1).take(2).filter(u8::is_ascii_lowercase).count() == 2;
+        let ends_acronym = previous.is_ascii_uppercase() && starts_word;
+        if c.is_ascii_uppercase() && (previous.is_ascii_lowercase() || ends_acronym) {
             name.push('_');
         }
         name.push(if "- ".contains(c) { '_' } else { c.to_ascii_lowercase() });

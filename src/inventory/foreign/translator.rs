@@ -238,7 +238,9 @@ impl Translator<'_> {
         }
         let others = others.iter().map(to_toml).collect::<Vec<_>>().join(", ");
         let header = self.schema.bracketed(self.table);
-        let note = format!("each {header} has one `{}`, so this leaves out {others}", key.name);
+        let is_rule = header.starts_with("[[") && self.key("name").is_none();
+        let remedy = if is_rule { "repeat the table for" } else { "this leaves out" };
+        let note = format!("each {header} has one `{}`, so {remedy} {others}", key.name);
         Some(self.assign(key, first)?.with_note(note))
     }
 

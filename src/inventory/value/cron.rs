@@ -73,6 +73,7 @@ pub(super) fn to_calendar(text: &str) -> Result<String, Reason> {
     if let Some((_, event)) = SHORTHANDS.iter().find(|(shorthand, _)| *shorthand == text) {
         return Ok((*event).to_owned());
     }
+    let text = without_seconds(text).unwrap_or(text);
     let [minutes, hours, days, months, weekdays] = parse_fields(text, 7)?;
     let fields: Vec<&str> = text.split_ascii_whitespace().collect();
     if [2, 4].iter().all(|index| !["*", "?"].contains(&fields[*index])) {
@@ -87,6 +88,14 @@ pub(super) fn to_calendar(text: &str) -> Result<String, Reason> {
     let time = format!("{}:{}", format_field(&hours, &(0..=23)), format_field(&minutes, &(0..=59)));
     let words = [(names.len() < 7).then(|| names.join(",")), (date != "*-*-*").then_some(date), Some(time)];
     Ok(words.into_iter().flatten().collect::<Vec<_>>().join(" "))
+}
+
+/// Returns the last five fields of a Quartz or Spring expression that starts with second 0. A `?` tells it from one that
+/// ends with a year. The two number their weekdays differently, so only names are accepted.
+fn without_seconds(text: &str) -> Option<&str> {
+    let rest = text.strip_prefix("0 ")?;
+    let [_, _, day, _, weekday] = rest.split_ascii_whitespace().collect::<Vec<_>>()[..] else { return None };
+    ([day, weekday].contains(&"?") && !weekday.contains(|c: char| c.is_ascii_digit())).then_some(rest)
 }
 
 /// Formats the values of a field as `*`, as a start with a step, or as a list.

@@ -2,6 +2,7 @@
 
 use super::characters::quoted;
 use super::invalid::{Confidence, InvalidValue};
+use crate::base::builtin;
 
 /// Returns the number of parts in a dotted version such as `1.33.4`, or `None` for any other text.
 fn count_version_parts(text: &str) -> Option<usize> {
@@ -31,12 +32,21 @@ pub(crate) fn k3s(text: &str) -> Result<(), InvalidValue> {
             let build = build.filter(|build| is_numbered(Some(build), "k3s")).unwrap_or("k3s1");
             (format!("v{version}+{build}"), Confidence::Guess)
         }
-        Some(2) if core.starts_with("1.") => (format!("v{core}.1+k3s1"), Confidence::Guess),
+        Some(2) if core.starts_with("1.") => (
+            pinned_k3s_release(core).map_or_else(|| format!("v{core}.1+k3s1"), str::to_owned),
+            Confidence::Guess,
+        ),
         _ => ("v1.36.3+k3s1".to_owned(), Confidence::Example),
     };
     let message = format!("is {}, which is not a K3s release such as v1.36.3+k3s1", quoted(text));
     let wording = "write for example VALUE; the version must be exact";
     Err(InvalidValue::new("HAC-E019", message).propose(confidence, &fix, wording))
+}
+
+/// Returns the newest release of a minor version that has a built-in checksum.
+fn pinned_k3s_release(minor: &str) -> Option<&'static str> {
+    let prefix = format!("v{minor}.");
+    builtin::text("playbooks/k3s.toml")?.split('"').find(|text| text.starts_with(&prefix))
 }
 
 /// Checks a release such as `v0.16.1` or `2026.8.2`.
@@ -79,6 +89,7 @@ mod tests {
         }
         let cases = [
             ("v1.30", "v1.30.1+k3s1"),
+            ("1.36", "v1.36.6+k3s1"),
             ("latest", "v1.36.3+k3s1"),
             ("/", "v1.36.3+k3s1"),
             ("--help", "v1.36.3+k3s1"),
