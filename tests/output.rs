@@ -110,7 +110,7 @@ fn kubernetes_ingress_and_sentinel_have_endpoints() {
         &[
             ("kubernetes.url", "https://192.168.15.101:6443"),
             ("ingress.address", "192.168.15.100"),
-            ("ingress.app.ailakshya.in.url", "https://app.ailakshya.in"),
+            ("ingress.app.example.org.url", "https://app.example.org"),
             ("sentinel.endpoints", "192.168.15.101:26379,192.168.15.102:26379,192.168.15.103:26379"),
             ("sentinel.master_name", "cold"),
             ("sentinel.node2.url", "rediss://192.168.15.102:26379"),

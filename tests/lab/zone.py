@@ -15,7 +15,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
 ADDRESS, CERT, KEY, AUTHORITY = sys.argv[1:]
-ZONE = "ailakshya.in"
+ZONE = "example.org"
 REGIONS = ["region1.v2.argotunnel.com", "region2.v2.argotunnel.com"]
 HERE = {f"ns.{ZONE}", "api.cloudflare.com", "acme-v02.api.letsencrypt.org", *REGIONS}
 A, NS, SOA, TXT, SRV = 1, 2, 6, 16, 33

@@ -16,11 +16,11 @@ options.outage, options.token, options.tunnel_status, options.zone_type = None, 
 
 # Cloudflare's has 100.
 PAGE = 2
-ZONE = {"id": "z1", "name": "ailakshya.in", "account": {"id": "a1"}}
+ZONE = {"id": "z1", "name": "example.org", "account": {"id": "a1"}}
 tunnels, records, refused, numbers = [], [], set(), itertools.count(1)
 for record in options.record:
     kind, content = record.split("=")
-    records.append({"id": f"r{next(numbers)}", "type": kind, "name": "app.ailakshya.in", "content": content, "proxied": False})
+    records.append({"id": f"r{next(numbers)}", "type": kind, "name": "app.example.org", "content": content, "proxied": False})
 
 
 class Api(BaseHTTPRequestHandler):

@@ -19,7 +19,7 @@ case "$*" in
 esac
 "#;
 
-const HOSTNAME: &str = "hostname = \"app.ailakshya.in\"";
+const HOSTNAME: &str = "hostname = \"app.example.org\"";
 
 struct CloudflareFixture {
     server: MockServer,
@@ -99,7 +99,7 @@ fn the_tunnel_and_its_record_are_created_once() {
     assert!(!api.run("check", "right").0, "nothing is there yet");
     assert_eq!(api.run("make", "right"), (true, String::new()));
     assert_eq!(api.server.read_line(), "tunnel hacluster-cold-storage");
-    assert_eq!(api.server.read_line(), "record CNAME app.ailakshya.in t1.cfargotunnel.com");
+    assert_eq!(api.server.read_line(), "record CNAME app.example.org t1.cfargotunnel.com");
     assert_eq!(api.run("check", "right"), (true, String::new()));
     assert_eq!((api.run("make", "right").0, api.kubectl_log().as_str()), (true, "kept\n"));
     // The script's check must pass while the Cloudflare API is unreachable.
@@ -126,7 +126,7 @@ fn an_existing_foreign_record_is_not_replaced() {
         CloudflareFixture::new(&["--record", "TXT=a", "--record", "TXT=b", "--record", "A=203.0.113.7"]);
     let (succeeded, stderr) = api.run("make", "right");
     assert!(
-        !succeeded && stderr.contains("app.ailakshya.in already has a DNS record: A 203.0.113.7"),
+        !succeeded && stderr.contains("app.example.org already has a DNS record: A 203.0.113.7"),
         "{stderr}"
     );
     assert_eq!(api.kubectl_log(), "");
@@ -134,7 +134,7 @@ fn an_existing_foreign_record_is_not_replaced() {
 
 #[test]
 fn a_name_that_universal_ssl_does_not_cover_needs_another_certificate() {
-    let nested = "hostname = \"shop.home.ailakshya.in\"";
+    let nested = "hostname = \"shop.home.example.org\"";
     let api = CloudflareFixture::new(&[]);
     api.configure(nested);
     api.assert_refused("advanced_certificate");
@@ -145,7 +145,7 @@ fn a_name_that_universal_ssl_does_not_cover_needs_another_certificate() {
     api.configure(nested);
     assert!(api.run("check", "right").0 && api.run("make", "right").0);
     api.control(r#"{"zone_type": "partial"}"#);
-    api.configure("hostname = \"other.home.ailakshya.in\"");
+    api.configure("hostname = \"other.home.example.org\"");
     api.assert_converges();
 }
 
@@ -177,13 +177,13 @@ fn only_a_refreshed_token_restarts_the_pods() {
 fn the_record_of_a_previous_hostname_is_deleted() {
     let mut api = CloudflareFixture::new(&[]);
     api.assert_converges();
-    api.configure("hostname = \"shop.ailakshya.in\"");
+    api.configure("hostname = \"shop.example.org\"");
     api.assert_converges();
     api.server.stop();
     let changes = [(); 4].map(|()| api.server.read_line());
     assert_eq!(
         changes[2..],
-        ["record CNAME shop.ailakshya.in t1.cfargotunnel.com", "deleted app.ailakshya.in"]
+        ["record CNAME shop.example.org t1.cfargotunnel.com", "deleted app.example.org"]
     );
 }
 
@@ -191,16 +191,16 @@ fn the_record_of_a_previous_hostname_is_deleted() {
 fn additional_hostnames_are_checked_first_and_added_and_removed_individually() {
     let mut api = CloudflareFixture::new(&[]);
     let with = |names: &str| format!("{HOSTNAME}\nadditional_hostnames = [{names}]");
-    api.configure(&with("'a.b.ailakshya.in'"));
+    api.configure(&with("'a.b.example.org'"));
     api.assert_refused("advanced_certificate");
     assert_eq!(api.kubectl_log(), "");
-    for names in ["'shop.ailakshya.in', 'wiki.ailakshya.in'", "'wiki.ailakshya.in'"] {
+    for names in ["'shop.example.org', 'wiki.example.org'", "'wiki.example.org'"] {
         api.configure(&with(names));
         api.assert_converges();
     }
     api.server.stop();
-    let record = |name| format!("record CNAME {name}.ailakshya.in t1.cfargotunnel.com");
-    let expected = [record("app"), record("shop"), record("wiki"), "deleted shop.ailakshya.in".to_owned()];
+    let record = |name| format!("record CNAME {name}.example.org t1.cfargotunnel.com");
+    let expected = [record("app"), record("shop"), record("wiki"), "deleted shop.example.org".to_owned()];
     assert_eq!([(); 5].map(|()| api.server.read_line())[1..], expected);
 }
 

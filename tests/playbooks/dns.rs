@@ -40,7 +40,7 @@ fn a_resolver_is_healthy_only_if_it_returns_the_right_address() {
     assert_eq!(check_stderr(start_resolver([192, 168, 15, 100])), "");
     assert_eq!(
         check_stderr(start_resolver([203, 0, 113, 7])),
-        "app.ailakshya.in does not lead to 192.168.15.100\n"
+        "app.example.org does not lead to 192.168.15.100\n"
     );
     let free = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     assert_eq!(check_stderr(free), "nobody answers: Connection refused\n");
@@ -53,7 +53,7 @@ fn a_name_captures_no_subdomain_and_an_apex_no_other_record_type() {
             "resolver = \"{resolver}\"\npassthrough = [\"lists.example.org\"]\n\
              names = [\"app.example.org\", \"example.org\", \"example.co.uk\", \"nas.lan\", \"lists.example.org\"]"
         );
-        let cluster = lab_with("resolver = \"dnsmasq\"\nnames    = [\"app.ailakshya.in\"]", &table);
+        let cluster = lab_with("resolver = \"dnsmasq\"\nnames    = [\"app.example.org\"]", &table);
         cluster.file_text(&format!("node1/file:/etc/{path}/hacluster.conf"))
     };
     let (dnsmasq, unbound) = (config("dnsmasq", "dnsmasq.d"), config("unbound", "unbound/unbound.conf.d"));

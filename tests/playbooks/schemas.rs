@@ -28,6 +28,8 @@ volumes      = { "/uploads" = "nas:/mnt/tank/uploads" }
 command      = ["serve"]
 cpu_limit    = "2"
 cpu_target   = 70
+memory_target = 75
+scale_step   = 2
 stop_timeout = 60
 spread       = ["topology.kubernetes.io/zone"]
 quota        = { pods = "20", "limits.cpu" = "16" }
@@ -67,9 +69,9 @@ pub(super) fn validate_objects(objects: &str) -> String {
 #[test]
 fn every_rendered_field_is_in_the_kubernetes_schema() {
     let text = include_str!("../../inventories/cold-storage.toml");
-    let text = text.replace("[app]\n", "[[app]]\nnames = [\"app.ailakshya.in\"]\n").replace(
-        "hostnames   = [\"app.ailakshya.in\"]",
-        "hostnames   = [\"app.ailakshya.in\", \"shop.example.org\"]",
+    let text = text.replace("[app]\n", "[[app]]\nnames = [\"app.example.org\"]\n").replace(
+        "hostnames   = [\"app.example.org\"]",
+        "hostnames   = [\"app.example.org\", \"shop.example.org\"]",
     );
     let text = text
         .replace("[job]\nenabled  = false", "[job]\ncommand = [\"cleanup\"]")

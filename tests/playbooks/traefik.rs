@@ -14,7 +14,7 @@ use super::{Cluster, example_inventory};
 const VERSION: &str = "3.7.1";
 const SHA256: &str = "3b807f754028a8c3df7e3f3abc88c441b33dc6d85601ec14faaca91b106a448a";
 const CERTIFICATE: &str = r"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 \
-    -subj /CN=app -addext subjectAltName=DNS:*.ailakshya.in -keyout tls.key -out tls.crt";
+    -subj /CN=app -addext subjectAltName=DNS:*.example.org -keyout tls.key -out tls.crt";
 
 pub(super) fn traefik_program() -> String {
     conda_program("traefik", VERSION, SHA256)
@@ -70,10 +70,10 @@ impl IngressFixture {
 fn traefik_serves_an_application_although_one_of_its_pods_died() {
     let ingress = IngressFixture::start();
     for _ in 0..6 {
-        assert_eq!(ingress.get("https://app.ailakshya.in/"), "app 200 ");
+        assert_eq!(ingress.get("https://app.example.org/"), "app 200 ");
     }
-    assert_eq!(ingress.get("http://app.ailakshya.in/a"), "Moved Permanently 301 https://app.ailakshya.in/a");
-    assert_eq!(ingress.get("https://other.ailakshya.in/"), "404 page not found\n 404 ");
+    assert_eq!(ingress.get("http://app.example.org/a"), "Moved Permanently 301 https://app.example.org/a");
+    assert_eq!(ingress.get("https://other.example.org/"), "404 page not found\n 404 ");
 }
 
 /// An Ingress written for ingress-nginx, which redirects `/` to `/shop`.
@@ -89,7 +89,7 @@ metadata:
 spec:
   ingressClassName: nginx
   rules:
-    - host: old.ailakshya.in
+    - host: old.example.org
       http:
         paths:
           - {path: /, pathType: Prefix, backend: {service: {name: app, port: {number: 80}}}}
@@ -104,9 +104,9 @@ fn traefik_serves_an_ingress_written_for_nginx() {
     let inventory = inventory::parse("old.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}"));
     let ingress =
         IngressFixture::start_with(&(rendered_objects(&Cluster::from_inventory(inventory)) + NGINX_INGRESS));
-    assert_eq!(ingress.get("https://old.ailakshya.in/shop"), "app 200 ");
-    let moved = ingress.get("https://old.ailakshya.in/");
-    assert!(moved.ends_with(" 302 https://old.ailakshya.in/shop"), "{moved}");
+    assert_eq!(ingress.get("https://old.example.org/shop"), "app 200 ");
+    let moved = ingress.get("https://old.example.org/");
+    assert!(moved.ends_with(" 302 https://old.example.org/shop"), "{moved}");
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn traefik_keeps_the_forwarded_address_only_from_pods() {
     let ingress = IngressFixture::start_with(&objects);
     let forwarded_from = |source: &str| {
         let options = ["--interface", source, "-H", "X-Forwarded-For: 203.0.113.7"];
-        ingress.get_with("https://app.ailakshya.in/client", &options)
+        ingress.get_with("https://app.example.org/client", &options)
     };
     assert_eq!(forwarded_from("127.0.0.42"), "203.0.113.7, 127.0.0.42 200 ");
     assert_eq!(forwarded_from("127.0.0.1"), "127.0.0.1 200 ");
@@ -134,12 +134,12 @@ fn traefik_applies_the_http_options_of_an_application() {
     let inventory = inventory::parse("options.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}"));
     let ingress = IngressFixture::start_with(&rendered_objects(&Cluster::from_inventory(inventory)));
     let options = ["-i", "--retry", "3", "-H", "Origin: https://a.example"];
-    let response = ingress.get_with("https://app.ailakshya.in/", &options).to_lowercase();
+    let response = ingress.get_with("https://app.example.org/", &options).to_lowercase();
     for header in
         ["strict-transport-security", "allow-origin: https://a.example\r", "cookie: app-app-instance="]
     {
         assert!(response.contains(header), "no {header}: {response}");
     }
-    let burst = ingress.get("https://app.ailakshya.in/[1-20]");
+    let burst = ingress.get("https://app.example.org/[1-20]");
     assert!(burst.contains(" 429 "), "{burst}");
 }

@@ -82,7 +82,7 @@ fn check_dns(stage: &Stage) -> Result {
     for host in ["node1", "node2"] {
         let server = format!("@{}", address(host));
         for (kind, expected) in [("A", INGRESS_VIP), ("AAAA", ""), ("HTTPS", "")] {
-            let dig = ["dig", "+short", "+time=2", "+tries=1", &server, "app.ailakshya.in", kind];
+            let dig = ["dig", "+short", "+time=2", "+tries=1", &server, "app.example.org", kind];
             let answer = run_client(stage, &dig)?;
             ensure!(answer == expected, "{host} answers {kind} with '{answer}', not '{expected}'");
         }

@@ -52,7 +52,7 @@ fn check_network(stage: &mut Stage) -> Result<String> {
     run_script(stage, "node3", include_str!("host_firewall.sh"))?;
     stage.expect_converged()?;
     run_script(stage, "node1", &format!("{APT_INSTALL} systemd-resolved bind9-dnsutils"))?;
-    stage.workdir.edit("[\"app.ailakshya.in\"]", "[\"app.example.org\", \"example.org\"]")?;
+    stage.workdir.edit("[\"app.example.org\"]", "[\"app.example.org\", \"example.org\"]")?;
     for server in ["dnsmasq", "unbound"] {
         stage.workdir.edit("resolver = \"dnsmasq\"", &format!("resolver = \"{server}\""))?;
         stage.expect(0, &["apply", "--auto-approve"])?;

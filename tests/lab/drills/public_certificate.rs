@@ -34,7 +34,7 @@ const IMAGES: [&str; 7] = [
     "lab.invalid/app:1",
 ];
 
-const PAGE: WebPage<'_> = WebPage { name: "app.ailakshya.in", path: "/healthz" };
+const PAGE: WebPage<'_> = WebPage { name: "app.example.org", path: "/healthz" };
 
 /// Inventory tables for an application behind the ingress. Two nodes serve DNS and forward other
 /// names to the simulated Internet.
@@ -42,7 +42,7 @@ const EXTRA_INVENTORY: &str = r#"
 [metallb]
 
 [ingress]
-hostnames   = ["app.ailakshya.in"]
+hostnames   = ["app.example.org"]
 certificate = "dns01"
 dns_resolvers = []
 
@@ -51,7 +51,7 @@ resolver = "dnsmasq"
 upstream = ["ADDRESS"]
 
 [[app]]
-names  = ["app.ailakshya.in"]
+names  = ["app.example.org"]
 image  = "lab.invalid/app:1"
 health = "/healthz"
 "#;

@@ -33,8 +33,8 @@ const IMAGES: [&str; 5] = [
     "lab.invalid/app:2",
 ];
 
-const PAGE: WebPage<'_> = WebPage { name: "app.ailakshya.in", path: "/db" };
-const SHOP_PAGE: WebPage<'_> = WebPage { name: "shop.ailakshya.in", path: "/healthz" };
+const PAGE: WebPage<'_> = WebPage { name: "app.example.org", path: "/db" };
+const SHOP_PAGE: WebPage<'_> = WebPage { name: "shop.example.org", path: "/healthz" };
 
 /// The inventory edits, as old and new text, that enable the components which the lab normally
 /// disables.
@@ -46,14 +46,14 @@ const INVENTORY_EDITS: [(&str, &str); 6] = [
     ("[metallb]\nenabled = false", "[metallb]"),
     (
         "[ingress]\nenabled = false",
-        "[ingress]\nhostnames = [\"app.ailakshya.in\", \"shop.ailakshya.in\"]\ncertificate = \"self-signed\"",
+        "[ingress]\nhostnames = [\"app.example.org\", \"shop.example.org\"]\ncertificate = \"self-signed\"",
     ),
-    ("names    = [\"app.ailakshya.in\"]\n", ""),
+    ("names    = [\"app.example.org\"]\n", ""),
     (
         "[app]\nenabled = false\nimage   = \"example.org/app:1\"",
-        "[[app]]\nnames = [\"app.ailakshya.in\"]\nimage = \"lab.invalid/app:1\"\nhealth = \"/healthz\"\n\
+        "[[app]]\nnames = [\"app.example.org\"]\nimage = \"lab.invalid/app:1\"\nhealth = \"/healthz\"\n\
          database = \"app\"\nvolumes = { \"/uploads\" = \"nas:/mnt/tank/uploads\" }\n\n\
-         [[app]]\nname = \"shop\"\nnames = [\"shop.ailakshya.in\"]\nimage = \"lab.invalid/app:1\"\n\
+         [[app]]\nname = \"shop\"\nnames = [\"shop.example.org\"]\nimage = \"lab.invalid/app:1\"\n\
          health = \"/healthz\"\nreplicas = 2\nmax_replicas = 4\n\n\
          [[postgres.user]]\nname = \"app\"\n\n[[postgres.database]]\nname = \"app\"\nowner = \"app\"",
     ),

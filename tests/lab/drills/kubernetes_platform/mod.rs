@@ -28,7 +28,7 @@ const SITE: Site = Site {
     node_names: NODES,
     owner: "shop",
     repositories: "web",
-    host_name: "app.ailakshya.in",
+    host_name: "app.example.org",
     prefix: "",
     database: "app",
 };

@@ -6,7 +6,7 @@ HERE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 . "$HERE/../scenario_helpers.sh"
 # shellcheck source=../../lib/kubernetes.sh
 . "$HERE/../../lib/kubernetes.sh"
-NODES=(node1 node2 node3) NAME=app.ailakshya.in VIP=192.168.15.100 INTERNET=192.168.15.50
+NODES=(node1 node2 node3) NAME=app.example.org VIP=192.168.15.100 INTERNET=192.168.15.50
 server=node1
 
 kube() { lab enter $server kubectl --request-timeout=20s "$@"; }
@@ -162,6 +162,19 @@ power_cut() {
     is_converged
 }
 
+# The pods use more than twice the target, so only the step keeps the autoscaler from going to four pods at once.
+scale_for_memory() {
+    local pod
+    patiently has_pods 2
+    sed -i '/^max_replicas/a memory_target = 10\nscale_step = 1' cluster.toml
+    apply >apply.log
+    for pod in $(kube -n web get pods --field-selector status.phase=Running -o name); do
+        kube -n web exec "$pod" -- dd if=/dev/zero of=/dev/shm/ballast bs=1M count=60
+    done
+    patiently prints 0 'New size: 3; reason: memory resource' kube -n web describe hpa web
+    is_converged
+}
+
 (($#)) || set -- start_internet supply_cert_manager install_cluster workloads address_pool scale_up renewal \
-    internet_outage scale_down announcer_lost power_cut
+    internet_outage scale_down scale_for_memory announcer_lost power_cut
 run_phases "$@"
