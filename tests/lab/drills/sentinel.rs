@@ -37,7 +37,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 /// The longest acceptable downtime during a Sentinel failover.
 const MAX_DOWNTIME: Duration = Duration::from_secs(10);
 
-/// The longest period of unreplicated writes that may be lost, as documented in `docs/guides/services.md`.
+/// The longest period of unreplicated writes that may be lost, as documented in `docs/guides/redis.md`.
 const MAX_LOSS_WINDOW: Duration = Duration::from_secs(4);
 
 const CACHE: &str = "persistence = \"cache\"";
