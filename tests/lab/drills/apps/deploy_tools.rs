@@ -135,7 +135,7 @@ pub(super) fn check_kamal(stage: &mut Stage, site: &Site) -> Result {
     );
     stage.workdir.edit("[firewall]\n", &tables)?;
     apply(stage)?;
-    let mut page = DocPage::read("docs/guides/kamal.md")?;
+    let mut page = DocPage::read_section(GUIDE, "Kamal")?;
     let config = page.run(stage, "hacluster output kamal.config")?.stdout;
     ensure!(config.contains(address("node2")) && config.contains("http_port: 8080"), "{config}");
     page.skip(
