@@ -17,7 +17,7 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "rolling-restart-for-setting",
         cases: &["F65"],
-        tier: Tier::Quick,
+        tier: Tier::Full,
         start_state: StartState::Synchronous,
         modifies_hosts: true,
         expected: "2 x <= 5 s, none lost, in order",

@@ -61,14 +61,11 @@ pub const DRILLS: &[Drill] = &[
     drill("restore-model", MODEL, |stage| model::run(stage, seed())),
     Drill { tier: Tier::Soak, ..drill("restore-model-2", MODEL, |stage| model::run(stage, seed() + 1)) },
     Drill { tier: Tier::Soak, ..drill("restore-model-3", MODEL, |stage| model::run(stage, seed() + 2)) },
-    Drill {
-        tier: Tier::Quick,
-        ..drill(
-            "restore-listed-time",
-            "the backup host archives as the primary, and the time that `backup list` prints restores its rows",
-            listed_time,
-        )
-    },
+    drill(
+        "restore-listed-time",
+        "the backup host archives as the primary, and the time that `backup list` prints restores its rows",
+        listed_time,
+    ),
 ];
 
 fn listed_time(stage: &mut Stage) -> Result<String> {
