@@ -97,11 +97,18 @@ class DataDirectory:
     def segment(self, timeline: int, position: int) -> Path:
         return self.wal / f"{timeline:08X}{position >> 32:08X}{(position & 0xFFFFFFFF) // self.segment_size:08X}"
 
+    def oldest_segment_from(self, timeline: int, position: int) -> int:
+        """Returns the start of the segment with `position`, or of the next segment that has not been recycled."""
+        wanted = self.segment(timeline, position).name
+        later = [path.name for path in self.wal.glob(wanted[:8] + "?" * 16) if path.name >= wanted]
+        name = min(later, default=wanted)
+        return (int(name[8:16], 16) << 32) + int(name[16:], 16) * self.segment_size
+
     def lost_commits(self, primary: Lineage) -> tuple[Json, list[Path]]:
         """Returns a summary of the commits that the primary lacks, and their WAL segments."""
         commits, segments, is_complete = Commits(), [], True
         for timeline, start, end in diverged_ranges(self.lineage, primary):
-            begin = max(start - 1, 0) // self.segment_size * self.segment_size
+            begin = self.oldest_segment_from(timeline, max(start - 1, 0))
             command = [f"{self.programs}/pg_waldump", "-p", str(self.wal), "-t", str(timeline), "-s", format_lsn(begin)]
             # pg_waldump always ends with an error at the end of the WAL.
             with subprocess.Popen(
@@ -109,7 +116,7 @@ class DataDirectory:
             ) as dump:
                 last = commits.read(dump.stdout or [], start, end)
             # The WAL is known to reach the last checkpoint, so an earlier end means that a segment is missing.
-            is_complete &= last > 0 and (end != OPEN_END or last >= self.checkpoint)
+            is_complete &= begin <= start and last > 0 and (end != OPEN_END or last >= self.checkpoint)
             segments += [self.segment(timeline, at) for at in range(begin, last + 1, self.segment_size)]
         summary = {"transactions": commits.count, "first": commits.first, "last": commits.last}
         return summary | {"is_complete": is_complete, "tables": dict(commits.relations.most_common(100))}, segments

@@ -3,10 +3,12 @@
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import recorder_statements
 import recorder_store
 import recorder_wal as wal
+from inspector import journal
 from inspector.openpgp import keyring_expiry
 from recorder_sql import without_strings
 
@@ -44,6 +46,26 @@ class RecorderTest(unittest.TestCase):
             segment.write_text("0123456789")
         counts = [wal.keep(segments, self.directory / "kept" / name, 45) for name in ("one", "one", "two")]
         self.assertEqual(counts, [3, 3, 1])
+
+    def test_counting_starts_at_the_oldest_segment_that_is_left(self):
+        data = wal.DataDirectory.__new__(wal.DataDirectory)
+        data.wal, data.segment_size = self.directory, 1 << 24
+        for name in ("000000010000000000000002", "000000010000000100000005", "000000020000000000000007"):
+            (self.directory / name).touch()
+        self.assertEqual(data.oldest_segment_from(1, 0x2000028), 0x2000000)
+        self.assertEqual(data.oldest_segment_from(1, 0x3000028), 0x105000000)
+
+    def test_logged_statements_and_empty_drives_are_not_events(self):
+        def kinds(patterns, message):
+            with mock.patch.object(journal, "entries", return_value=[(1.0, message)]):
+                return [event["kind"] for event in journal.search([], patterns, 0)]
+
+        prefix, full = "2027-01-01 08:00:00.000 UTC [7] ", 'ERROR:  could not write "a": No space left on device'
+        self.assertEqual(kinds(journal.PATRONI, prefix + full), ["disk_full"])
+        for start in (f"{prefix}STATEMENT:  select '", f"{prefix}LOG:  duration: 9 ms  statement: select '", "\t'"):
+            self.assertEqual(kinds(journal.PATRONI, start + full), [])
+        self.assertEqual(kinds(journal.KERNEL, "I/O error, dev sda, sector 0"), ["io_error"])
+        self.assertEqual(kinds(journal.KERNEL, "I/O error, dev fd0, sector 0"), [])
 
     def test_a_torn_record_does_not_hide_the_next(self):
         (self.directory / "1970-01-01.jsonl").write_bytes(b'\n{"time":1}\n{"ti\0\xff\n{"time":3}')

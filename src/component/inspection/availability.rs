@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// A primary that stays in its role for longer than this still reaches etcd.
+const MAX_STEP_DOWN_SECONDS: f64 = 120.0;
+
 /// The states of `templates/recorder/recorder_watcher.py`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -87,8 +90,13 @@ fn is_writable(members: &[&[StateChange]], time: f64) -> Option<bool> {
         _ if !ends(WatcherState::Up).is_empty() => Some(true),
         ([], []) => (!states.is_empty() && ends(WatcherState::Off).len() == states.len()).then_some(false),
         (_, []) => Some(true),
-        // One of the two members is cut off. If that is the primary, it steps down first.
-        ([primary, ..], [replica]) => Some(primary >= replica),
+        // One of the two members is cut off. If that is the primary, it steps down soon, and first.
+        ([primary, ..], [replica]) => {
+            let earlier = primary - MAX_STEP_DOWN_SECONDS;
+            let was_down =
+                members.iter().any(|changes| state_at(changes, earlier) == (WatcherState::Down, *replica));
+            Some(primary >= replica || was_down)
+        }
         _ => Some(false),
     }
 }

@@ -46,7 +46,7 @@ impl Cause {
             EventKind::IoError => {
                 Self::fault("io_error", format!("the disk {subject} of {node} had I/O errors"))
             }
-            EventKind::OomKill => Self::fault("oom_kill", format!("{node} ran out of memory")),
+            EventKind::OomKill => Self::fault("oom_kill", format!("a process on {node} ran out of memory")),
             EventKind::Crash => {
                 Self::fault("crash", format!("PostgreSQL on {node} crashed with signal {subject}"))
             }
@@ -111,13 +111,13 @@ impl Interruption<'_> {
         let crash = self.at_start(Crash).or_else(|| self.at_start(NotRunning))?;
         let is_kill = crash.kind == NotRunning || crash.subject == "9";
         if is_kill && self.at_start(OomKill).or_else(|| self.at_start(OomCounter)).is_some() {
-            return Some(Cause::fault("oom_kill", format!("{} ran out of memory", crash.node)));
+            return Some(Cause::fault("oom_kill", format!("a process on {} ran out of memory", crash.node)));
         }
         Cause::of_event(self.at_start(DiskFull).or_else(|| self.at_start(IoError)).unwrap_or(crash))
     }
 
     /// Returns the command that held the lock when the interruption began.
-    fn command(&self) -> Option<&str> {
+    pub(super) fn command(&self) -> Option<&str> {
         self.timeline.between(self.start - 2.0, self.start + 1.0).rev().find_map(|event| Some(event.run()?.1))
     }
 

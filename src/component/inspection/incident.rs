@@ -97,6 +97,9 @@ impl Incident {
             if event.kind == EventKind::Promoted {
                 let lost_commits = match incident.cause.name {
                     "restore" => LostCommits::unknown("all after the target time of the restore"),
+                    _ if interruption.command().is_some_and(|command| command.starts_with("dr ")) => {
+                        LostCommits::unknown("unknown: the former primary is in another region")
+                    }
                     _ => LostCommits::after(timeline, event, primary),
                 };
                 let from = primary.replace(&event.node).map(str::to_owned);

@@ -78,6 +78,8 @@ fn an_election_or_an_isolated_replica_is_not_an_incident() {
     let election = "a 50 etcd_leader_lost; b 50 etcd_leader_lost; c 50 etcd_leader_lost; a 52 etcd_leader";
     assert_eq!(causes(&format!("a 0 =primary; b 0 =up; c 9 =down; a 5 release web; {election}")), []);
     assert_eq!(causes("a 0 =primary; b 0 =up; b 100 =down; b 200 =up"), []);
+    let restart = "a 0 =primary; b 0 =up; b 100 =down; a 700 =down; a 705 =primary; b 900 =up";
+    assert_eq!(causes(restart), [("unknown", Some(5.0))]);
 }
 
 #[test]
@@ -125,6 +127,13 @@ fn commits_count_as_safe_only_with_evidence() {
         (FAILOVER, "a 190 rewind; a 191 wal_kept; a 200 streaming 2", Some(7), "7 transactions"),
         (FAILOVER, "a 191 wal_kept partly", None, "at least 7"),
         (synchronous.as_str(), "a 191 wal_kept", Some(0), "none with synchronous_commit"),
+        (synchronous.as_str(), "a 50 =primary; a 100 =off; a 191 wal_kept", Some(7), "7 transactions"),
+        (
+            FAILOVER,
+            "a 90 run x, hacluster dr promote, run 1; b 150 run_ended x, hacluster dr promote, run 1; a 200 streaming 2",
+            None,
+            "unknown: the former primary is in another region",
+        ),
     ] {
         let incidents = analyse(&format!("{failover}; {events}"), &BTreeMap::new());
         let lost = &incidents[0].promotions[0].lost_commits;

@@ -166,13 +166,15 @@ impl Timeline {
         })
     }
 
-    /// Returns whether `node` was a synchronous standby before `time`, in the latest record of any replica.
+    /// Returns whether `node` was a synchronous standby before `time`, in the latest record of any member. Only the
+    /// primary records that it has dropped its last standby.
     pub(super) fn was_synchronous(&self, node: &str, time: f64) -> bool {
+        use WatcherState::{Blocked, Primary, Up};
         let earlier = self
             .states
             .values()
             .flatten()
-            .filter(|change| change.time < time - 2.0 && change.state == WatcherState::Up);
+            .filter(|change| change.time < time - 2.0 && matches!(change.state, Up | Primary | Blocked));
         let last = earlier.max_by(|one, other| one.time.total_cmp(&other.time));
         last.is_some_and(|change| change.standbys.split([' ', ',', '(', ')', '"']).any(|name| name == node))
     }

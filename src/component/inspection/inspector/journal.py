@@ -34,7 +34,11 @@ SYSTEMD = {
     "patroni_stopped": r"^Stopping patroni\.service",
     "etcd_stopped": r"^Stopped etcd-patroni@",
 }
-KERNEL = {"oom_kill": r"ut of memory: Killed process \d+ \((.*?)\)", "io_error": r"I/O error, dev (\w+)"}
+KERNEL = {
+    "oom_kill": r"ut of memory: Killed process \d+ \((.*?)\)",
+    # The empty floppy and CD drives of virtual machines report errors too.
+    "io_error": r"I/O error, dev (?!fd\d|sr\d)(\w+)",
+}
 SOURCES = [
     (["_SYSTEMD_UNIT=patroni.service"], PATRONI),
     (["_COMM=etcd"], ETCD),
@@ -50,6 +54,8 @@ REPEATING = {"archive_failed": 150, "disk_full": 30, "io_error": 150, "unit_fail
 MAX_EVENTS = 5000
 SHUTDOWN = ("Shutting down", "Reached target shutdown.target", "Stopped target sysinit.target")
 LOG_PREFIX = re.compile(r"^\d{4}-\d\d-\d\d .*?(?:LOG|INFO|WARNING|ERROR|FATAL|PANIC): +")
+# Text after a line's first severity, or on a continuation line, can be a user's statement or data.
+QUOTING = re.compile(r"^\t|\b(?:LOG|INFO|NOTICE|WARNING|ERROR|FATAL|PANIC|STATEMENT|QUERY|DETAIL|HINT|CONTEXT): ")
 
 
 def entries(*arguments: str) -> Iterator[tuple[float, str]]:
@@ -69,7 +75,7 @@ def search(matches: list[str], patterns: dict[str, str], since: float) -> Iterat
     count = 0
     for at, message in entries(*matches, f"--since=@{since:.0f}", "--grep=" + "|".join(patterns.values())):
         for kind, pattern in patterns.items():
-            if not (found := re.search(pattern, message)):
+            if not (found := re.search(pattern, message)) or QUOTING.search(message, 0, found.start()):
                 continue
             subject = "".join(found.groups())
             previous = latest.get((kind, subject))

@@ -144,6 +144,23 @@ lost_commits() {
     done
 }
 
+# The former primary no longer has the segment in which it diverged, as after a long time without replicas.
+recycled_wal() {
+    local segment
+    start_incident
+    stop_client
+    stop_replication
+    segment=$(as_superuser "$victim" 'select pg_walfile_name(pg_current_wal_insert_lsn())')
+    as_superuser "$victim" 'set synchronous_commit = local;
+        insert into payments values (1); select pg_switch_wal(); insert into payments values (2); checkpoint'
+    lab sh "$victim" "mv /var/lib/postgresql/17/*/pg_wal/$segment /root"
+    lab kill "$victim"
+    eventually sql -c 'select 1'
+    lab boot "$victim"
+    eventually has_incident '.promotions[0].lost_commits | .transactions == null and (.summary | startswith("at least 1 "))'
+    hacluster reinit "$victim" --auto-approve
+}
+
 # The former primary is cloned again instead of being rewound.
 reinit() {
     start_incident

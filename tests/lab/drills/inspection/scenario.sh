@@ -130,4 +130,4 @@ without_recorder() {
 }
 
 run_phases install quiet_day forecasts insights switchover hand_back power_loss frozen_primary partition quorum_loss \
-    oom_kill full_disk bad_release lost_commits reinit restore synchronous console without_recorder
+    oom_kill full_disk bad_release lost_commits reinit restore synchronous console recycled_wal without_recorder
