@@ -35,6 +35,10 @@ pub const DRILLS: &[Drill] = &[
     drill("switchover-pooled", "0 errors by four commands; a pause ends by itself", |stage| {
         stage.as_second_operator(check_pooled_clients)
     }),
+    drill("silent-client", "a client that goes silent during a shutdown delays it by < 20 s", |stage| {
+        let script = format!("bash -s <<'END'\n{}END", include_str!("silent_client.sh"));
+        Ok(stage.lab.try_sh("node2", seconds(150), &script)?.ok()?.stdout.trim().to_owned())
+    }),
 ];
 
 /// The longest acceptable median downtime, in seconds. A switchover that has to wait for Patroni's sleep
