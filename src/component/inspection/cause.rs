@@ -156,7 +156,9 @@ impl Interruption<'_> {
             ));
         };
         let NodeEvent { time, node, .. } = demotion;
-        if let Some(loss) = self.find(EventKind::QuorumLost, *time).filter(|loss| loss.end() >= *time) {
+        // Patroni logs the demotion again when it is complete, by which time the quorum can be back.
+        let began = time.min(self.start);
+        if let Some(loss) = self.find(EventKind::QuorumLost, *time).filter(|loss| loss.end() >= began) {
             return Cause::of_event(loss);
         }
         // The other members lost the primary while it still reached itself, or its etcd lost the other members.

@@ -57,6 +57,10 @@ fn a_failover_has_the_cause_that_the_former_primary_recorded() {
             "b 85 etcd_stopped; c 85 etcd_stopped; a 87 etcd_leader_lost; a 100 dcs_lost; b 125 etcd_leader",
             "quorum_lost",
         ),
+        (
+            "b 85 etcd_stopped; c 85 etcd_stopped; a 87 etcd_leader_lost; a 100 dcs_lost; b 104 etcd_leader; a 105 dcs_lost",
+            "quorum_lost",
+        ),
         ("a 100 disk_full; a 100 crash 6", "disk_full"),
         ("a 100 crash 9; a 101 oom_counter", "oom_kill"),
         ("a 100 crash 9; c 101 oom_counter", "crash"),
