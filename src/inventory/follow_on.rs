@@ -31,13 +31,11 @@ pub(super) fn independent(
     found.retain(|problem| Arc::ptr_eq(&problem.source, &inventory.source));
     // If the intended value is unknown, so is the outcome of the rules about its key.
     let unknown = causes.iter().filter(|cause| !cause.fix.as_ref().is_some_and(|fix| fix.is_exact));
-    for (cause, path) in
-        unknown.filter_map(|cause| Some((cause, path_at(&cause.location().span, inventory)?)))
-    {
-        // Almost every rule depends on the nodes.
+    for (cause, path) in unknown.filter_map(|cause| Some((cause, rejected_path(cause, inventory)?))) {
+        // Almost every rule depends on the nodes, and other tables refer to a Proxmox server by name.
         if cause.code == "HAC-E012"
             && cause.fix.is_none()
-            && (path.starts_with("node[") || path.starts_with("truenas."))
+            && ["node[", "truenas.", "proxmox["].iter().any(|table| path.starts_with(table))
         {
             return Vec::new();
         }
@@ -50,6 +48,13 @@ pub(super) fn independent(
         found.retain(|problem| remaining.contains(&identity(problem)));
     }
     found
+}
+
+/// Returns the path of the value that `cause` rejects. The span of a literal secret excludes its quotes.
+fn rejected_path<'i>(cause: &Problem, inventory: &'i Inventory) -> Option<&'i str> {
+    let span = cause.location().span.clone();
+    let quoted = span.start.saturating_sub(1)..span.end + 1;
+    path_at(&span, inventory).or_else(|| path_at(&quoted, inventory).filter(|_| cause.code == "HAC-E060"))
 }
 
 /// Returns the path of the value or table at `span`.
