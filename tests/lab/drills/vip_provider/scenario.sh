@@ -37,8 +37,9 @@ start_writers() {
     rm -f stop
     writers=()
     for host in $DATABASE 192.168.15.10{1,2,3}; do
+        first=$((first + 10000))
         TARGET=$(target "$host") STATEMENT='insert into drill values (%(id)s)' PATIENCE=3 \
-            /usr/bin/python3 "$here/../../inserter.py" stop $((first += 10000)) 3000 >"acks.$host" &
+            /usr/bin/python3 "$here/../../inserter.py" stop "$first" 3000 >"acks.$host" &
         writers+=($!)
     done
     eventually has_new_writes $EPOCHSECONDS
