@@ -186,6 +186,26 @@ fn a_change_with_a_pending_restart_is_rolled_back_without_a_restart() {
 }
 
 #[test]
+fn a_rejected_file_leaves_only_the_restarts_of_other_changes_pending() {
+    const REJECTED: &str =
+        r#"hac_owe x.service restart; echo new | hac_put "$here/a.conf" 0640 "$me" "$mine" false"#;
+    let cases = [
+        (REJECTED.to_owned(), false),
+        (format!("(hac_owe x.service restart); {REJECTED}"), true),
+        (format!("hac_owe x.service restart; put b.conf new; {REJECTED}"), true),
+    ];
+    for shell in SHELLS {
+        for (script, is_pending) in &cases {
+            let temp_dir = unit_dir("active");
+            let dir = temp_dir.path();
+            assert!(!run_with_unit(shell, dir, script).1);
+            assert_eq!(read_file(dir, "a.conf"), "good");
+            assert_eq!(dir.join("state/debt/x.service").exists(), *is_pending, "{script}");
+        }
+    }
+}
+
+#[test]
 fn min_healthy_checks_a_running_unit_that_has_no_files_to_restore() {
     for (state, check, succeeds) in
         [("active", true, true), ("active", false, false), ("inactive", false, true)]

@@ -9,6 +9,7 @@ HAC_RUNTIME=${HAC_RUNTIME:-/run/hacluster}
 # hac_owe UNIT ACTION: records a pending reload or restart. A restart takes precedence.
 hac_owe() {
     mkdir -p "$HAC_STATE/debt"
+    [ -e "$HAC_STATE/debt/$1" ] || hac_newly_pending="${hac_newly_pending:-} $1"
     if [ "$2" = restart ] || [ ! -s "$HAC_STATE/debt/$1" ]; then
         printf '%s\n' "$2" >"$HAC_STATE/debt/.$1"
         sync "$HAC_STATE/debt/.$1"
@@ -16,6 +17,14 @@ hac_owe() {
         sync "$HAC_STATE/debt"
     fi
     hac_owing="${hac_owing:-} $1"
+}
+
+# hac_cancel_pending: clears the reloads and restarts that this step recorded, after a write that changed
+# nothing. A unit with rollback data has another changed file, so its action stays pending.
+hac_cancel_pending() {
+    for hac_for in ${hac_newly_pending:-}; do
+        [ -e "$HAC_STATE/undo/$hac_for" ] || rm -f "$HAC_STATE/debt/$hac_for"
+    done
 }
 
 # hac_paid UNIT: clears the unit's pending reload or restart and its rollback data.

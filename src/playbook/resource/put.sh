@@ -40,6 +40,7 @@ hac_put() (
     hac_enter "$1" || exit 1
     { hac_desk && hac_fill "$@" && hac_status=0; } || hac_status=$?
     [ "$hac_status" -lt 2 ] || hac_why "$1" >&2
+    [ "$hac_status" = 0 ] || hac_cancel_pending
     hac_tidy && exit "$hac_status"
 )
 
