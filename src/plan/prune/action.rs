@@ -53,6 +53,8 @@ struct DataRetention<'a> {
     playbooks: BTreeSet<&'a str>,
     /// The users and groups that own data directories.
     owners: BTreeSet<&'a str>,
+    /// The playbooks that have left a data directory behind.
+    with_directories: BTreeSet<&'a str>,
     keeps_data: bool,
 }
 
@@ -77,7 +79,9 @@ impl<'a> DataRetention<'a> {
             Kind::Directory(d) if d.data => vec![d.owner.as_str(), d.group.as_str()],
             _ => Vec::new(),
         });
-        Self { playbooks, owners: owners.collect(), keeps_data: true }
+        let directories = entries.iter().filter(|entry| matches!(&entry.kind, Kind::Directory(d) if d.data));
+        let with_directories = directories.map(OrphanEntry::playbook).collect();
+        Self { playbooks, owners: owners.collect(), with_directories, keeps_data: true }
     }
 }
 
@@ -118,6 +122,13 @@ fn orphan_action(
         }
         Kind::Package(package) if may_be_loaded(desired, host, entry, &package.name) => {
             OrphanAction::Forget("stored data may still depend on this package".to_owned())
+        }
+        // A playbook that has moved on to another version, whose programs cannot read the old data.
+        Kind::Package(_)
+            if kept.with_directories.contains(entry.playbook())
+                && desired.resources_on(host).any(|resource| resource.playbook == entry.playbook()) =>
+        {
+            OrphanAction::Keep(format!("data that is being kept may need it; {}", destroy_hint(desired)))
         }
         Kind::User(user) if kept.owners.contains(user.name.as_str()) => keep_data_owner(desired),
         Kind::Group(group) if kept.owners.contains(group.name.as_str()) => keep_data_owner(desired),
