@@ -102,6 +102,8 @@ const EXEMPT_KEYS: &[(&str, &str)] = &[
     ("ssh.connect_timeout", "how long commands wait for a connection"),
     ("ssh.step_timeout", "how long `apply` waits for a step"),
     ("ssh.run_timeout", "how long `apply` lasts at most"),
+    ("postgres.database.replaceable", "whether `import backup` may replace the database"),
+    ("postgres.database.mask", "which values `import backup` copies"),
     ("secrets.recipients", "to whom `secrets` encrypts"),
     ("secrets.external", "where commands read a secret from"),
     ("secrets.external.name", "where commands read a secret from"),

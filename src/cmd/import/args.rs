@@ -1,6 +1,10 @@
 //! The arguments and help text of `import`.
 
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand};
+
+use crate::component::pgbackrest::Target;
 
 /// Import a database from another PostgreSQL server.
 ///
@@ -18,6 +22,11 @@ pub(crate) enum ImportCommand {
     /// The applications keep using the source. This command creates a publication and a replication
     /// slot there, which `import cutover` and `import abort` remove.
     Replicate(ImportSourceArgs),
+    /// Replace a database with a masked copy from another cluster's backups.
+    ///
+    /// A node of the other cluster recovers the backup into a temporary instance, and applies the rules in
+    /// `mask` of this inventory's database. Only masked values leave that node.
+    Backup(ImportBackupArgs),
     /// Show unfinished imports and their replication lag.
     ///
     /// Exits with 2 if an import needs attention.
@@ -72,4 +81,24 @@ pub(crate) struct ImportSourceArgs {
     /// Do not ask for confirmation.
     #[arg(short = 'y', long, conflicts_with = "check")]
     pub(crate) auto_approve: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ImportBackupArgs {
+    /// The inventory of the cluster whose backups are read.
+    pub(crate) inventory: PathBuf,
+    /// The name of the database in that cluster.
+    pub(crate) database: String,
+    /// The recovery target, as for `hacluster restore`.
+    #[arg(long, value_name = "TARGET", default_value = "latest")]
+    pub(crate) at: Target,
+    /// Name of the database to replace [default: the source's name].
+    #[arg(long, value_name = "DATABASE")]
+    pub(crate) into: Option<String>,
+    /// Only check the rules against the backup, and list the columns that look personal.
+    #[arg(long)]
+    pub(crate) check: bool,
+    /// Confirm with this cluster's name instead of a prompt.
+    #[arg(long, value_name = "CLUSTER", conflicts_with = "check")]
+    pub(crate) confirm: Option<String>,
 }

@@ -2,7 +2,8 @@
 //!
 //! This directory has the prompts and the output. The work is in `component::postgres::operations::import`.
 
-mod output;
+mod masked;
+pub(super) mod output;
 pub(crate) mod args;
 
 use serde_json::json;
@@ -34,6 +35,9 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &ImportCommand) -> Result
         check_source_url(&args.url)?;
     }
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    if let ImportCommand::Backup(args) = command {
+        return masked::run(ui, globals, &workspace, args);
+    }
     block_on(async {
         guards::require_primary_region(&workspace, "import").await?;
         let session = ImportSession::open(ui, &workspace, &status::group_needs(&workspace)).await?;
@@ -41,6 +45,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &ImportCommand) -> Result
             ImportCommand::Dump(args) => copy(session, args, Method::Dump).await,
             ImportCommand::Replicate(args) => copy(session, args, Method::Replicate).await,
             ImportCommand::Status => show_status(session).await,
+            ImportCommand::Backup(_) => unreachable!("the command was handled above"),
             ImportCommand::Cutover { database, check: true, .. } => check_cutover(session, database).await,
             ImportCommand::Cutover { database, confirm, .. } => {
                 cut_over(session, database, confirm.as_deref()).await

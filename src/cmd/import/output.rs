@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::component::postgres::operations::import::responses::{
-    ImportAssessment, ImportOutcome, ImportStatus,
+    ImportAssessment, ImportFinding, ImportOutcome, ImportStatus,
 };
 use crate::inventory::Inventory;
 use crate::report::error::Failure;
@@ -24,6 +24,14 @@ pub(super) fn print_assessment(ui: &Ui, assessment: &ImportAssessment) -> Result
         database.clone(),
     ];
     ui.print_success(&format_table(&["SOURCE", "VERSION", "TABLES", "SIZE", "INTO"], &[row]))?;
+    print_findings(ui, warnings, errors);
+    Ok(())
+}
+
+pub(crate) fn print_findings(ui: &Ui, warnings: &[ImportFinding], errors: &[ImportFinding]) {
+    if ui.is_json() {
+        return;
+    }
     let paint = ui.error_paint();
     for (label, findings) in [(paint.yellow("warning:"), warnings), (paint.red("error:"), errors)] {
         for finding in findings {
@@ -31,7 +39,6 @@ pub(super) fn print_assessment(ui: &Ui, assessment: &ImportAssessment) -> Result
             ui.print_error(&paint.wrap(&text));
         }
     }
-    Ok(())
 }
 
 pub(super) fn print_outcome(ui: &Ui, outcome: &ImportOutcome, summary: &str) -> Result<(), Failure> {

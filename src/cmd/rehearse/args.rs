@@ -25,7 +25,14 @@ pub(crate) enum RehearseCommand {
     /// Apply the pending change, and measure downtime and data loss.
     Apply,
     /// Upgrade PostgreSQL, and measure downtime and data loss.
-    Upgrade,
+    Upgrade {
+        /// Rehearse `upgrade --online`.
+        #[arg(long)]
+        online: bool,
+        /// Rehearse `upgrade --link`.
+        #[arg(long, conflicts_with = "online")]
+        link: bool,
+    },
     /// Inject a fault, and measure downtime and data loss.
     Drill {
         /// The fault to inject, as in `hacluster drill`.

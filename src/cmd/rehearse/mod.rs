@@ -55,7 +55,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RehearseArgs) -> Result<Exi
     let mut sandbox = staging.describe_sandbox([&applied, &pending], &args.sandbox)?;
     print_scope(ui, &real)?;
     check_pending_change(args.command, baseline.as_ref().map(|_| &applied), &pending)?;
-    let is_change = matches!(args.command, RehearseCommand::Apply | RehearseCommand::Upgrade);
+    let is_change = matches!(args.command, RehearseCommand::Apply | RehearseCommand::Upgrade { .. });
     let first = if is_change { &applied } else { &pending };
     if !is_change || baseline.is_none() {
         staging.start_from_pending()?;
@@ -131,7 +131,7 @@ fn check_pending_change(
         {
             "no setting that a rehearsal covers has changed since the last apply"
         }
-        RehearseCommand::Upgrade if applied.is_none_or(|old| version(old) >= version(pending)) => {
+        RehearseCommand::Upgrade { .. } if applied.is_none_or(|old| version(old) >= version(pending)) => {
             "`postgres.version` has not been raised since the last apply"
         }
         _ => return Ok(()),
@@ -161,7 +161,7 @@ fn inner_command(globals: &Globals, command: RehearseCommand, has_backup: bool) 
     let action = match command {
         RehearseCommand::Prepare | RehearseCommand::Clean => return Vec::new(),
         RehearseCommand::Apply => "apply",
-        RehearseCommand::Upgrade => "upgrade",
+        RehearseCommand::Upgrade { .. } => "upgrade",
         RehearseCommand::Drill { fault } => &format!("drill {}", fault.name()),
         RehearseCommand::Restore => "restore",
         RehearseCommand::Shell => "shell",

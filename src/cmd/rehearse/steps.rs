@@ -54,7 +54,11 @@ impl Rehearsal<'_> {
         let name = self.workspace.name();
         match command {
             RehearseCommand::Apply if Path::new(PENDING_INVENTORY).exists() => self.change(&APPLY).await,
-            RehearseCommand::Upgrade => self.change(&["upgrade", "--confirm", name]).await,
+            RehearseCommand::Upgrade { online, link } => {
+                let method = [online.then_some("--online"), link.then_some("--link")].into_iter().flatten();
+                self.change(&["upgrade", "--confirm", name].into_iter().chain(method).collect::<Vec<_>>())
+                    .await
+            }
             RehearseCommand::Drill { fault } => self.show(&["drill", &fault.name(), "--confirm", name]).await,
             RehearseCommand::Shell => self.open_shell().await,
             _ => Ok(true),

@@ -2,7 +2,7 @@
 
 use clap::{ArgGroup, Args};
 
-use crate::component::pgbackrest::Target;
+use crate::component::pgbackrest::{Target, TargetTime};
 
 /// Restore PostgreSQL to an earlier point in time.
 ///
@@ -23,6 +23,11 @@ pub(crate) struct RestoreArgs {
     /// Follow this timeline if the target exists on several.
     #[arg(long, value_name = "NUMBER", conflicts_with_all = ["undo", "discard"])]
     pub(crate) timeline: Option<u32>,
+    /// Read the repository as it was at this time, before it was deleted or overwritten.
+    ///
+    /// Requires a bucket with versioning, and pgBackRest 2.54 or later.
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["undo", "discard"])]
+    pub(crate) repository_time: Option<TargetTime>,
     /// Restore a component, such as timescaledb, instead of the cluster.
     #[arg(long, value_name = "COMPONENT")]
     pub(crate) component: Option<String>,

@@ -59,7 +59,9 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
     }
     session.report("PostgreSQL starts with the kept data and answers queries");
     // The members already have the timeline history files, so an undo works without the backup repository.
-    Switch { member, history_files: BTreeMap::new(), highest_timeline: 1 }.run(session, &mut stops).await
+    Switch { member, history_files: BTreeMap::new(), highest_timeline: 1, is_before_upgrade: false }
+        .run(session, &mut stops)
+        .await
 }
 
 pub(super) async fn discard(session: &mut Session<'_>, args: &RestoreArgs) -> Result<Exit, Failure> {

@@ -22,9 +22,9 @@ use super::backup::require_backup_hosts;
 use crate::cmd::restore::args::RestoreArgs;
 use crate::cmd::runtime::block_on;
 use crate::component::dr::operations::guards;
-use crate::component::pgbackrest::Instance;
 use crate::component::pgbackrest::operations::resolve::Request;
 use crate::component::pgbackrest::operations::session::Session;
+use crate::component::pgbackrest::{Instance, TargetTime, cluster_zone};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
@@ -34,12 +34,16 @@ use crate::workspace::secrets_access::SecretsAccess;
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
     require_backup_hosts(&workspace, globals)?;
-    let instance = instance(&workspace, args)?;
+    let repository_time =
+        args.repository_time.as_ref().map(|time| repository_time(&workspace, time)).transpose()?;
+    let mut instance = instance(&workspace, args)?;
+    instance.repository_time = repository_time;
     let request = args
         .to
         .as_ref()
         .map(|target| Request::new(&workspace.inventory, target, args.timeline))
-        .transpose()?;
+        .transpose()?
+        .map(|request| if args.as_clone { request.for_temporary_instance() } else { request });
     block_on(async {
         if !args.as_clone && !args.discard && args.component.is_none() {
             guards::require_primary_region(&workspace, "restore").await?;
@@ -53,6 +57,17 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit
         };
         session.close(outcome).await
     })?
+}
+
+/// Returns the value of pgBackRest's option `repo-target-time`.
+fn repository_time(workspace: &Workspace, time: &TargetTime) -> Result<String, Failure> {
+    let (inventory, usage) = (&workspace.inventory, |message: String| Failure::new(Reason::Usage, message));
+    if inventory.setting("backup.repository").is_none_or(|repository| repository != "s3") {
+        return Err(usage("only a bucket keeps earlier versions of a repository".to_owned())
+            .hint("to restore from an off-site copy, set repository = \"s3\" in [backup]"));
+    }
+    let zone = cluster_zone(inventory.cluster.timezone.as_deref()).map_err(usage)?;
+    Ok(time.resolve(&zone, jiff::Timestamp::now()).map_err(usage)?.strftime("%F %T+00").to_string())
 }
 
 fn instance(workspace: &Workspace, args: &RestoreArgs) -> Result<Instance, Failure> {

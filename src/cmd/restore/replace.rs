@@ -74,9 +74,14 @@ pub(super) async fn restore(
     };
     session.report(&recovered.describe(&request.zone));
     let highest_timeline = resolved.catalog.current_timeline();
-    Switch { member, history_files: resolved.catalog.history_files, highest_timeline }
-        .run(session, &mut stops)
-        .await
+    Switch {
+        member,
+        history_files: resolved.catalog.history_files,
+        highest_timeline,
+        is_before_upgrade: resolved.is_before_upgrade,
+    }
+    .run(session, &mut stops)
+    .await
 }
 
 fn show_plan(session: &Session<'_>, resolved: &Resolved, placement: &Placement) -> Result<(), Failure> {

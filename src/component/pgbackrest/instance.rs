@@ -11,8 +11,8 @@ use crate::inventory::{Host, Inventory};
 /// The recovery agent's Python modules for reading the archive. Each module is listed after the
 /// modules that it imports.
 const READER: &[(&str, &str)] = python_modules!("agent": "instance", "archive", "damage");
-const SESSION: &[(&str, &str)] =
-    python_modules!("agent": "copies", "server", "patroni", "restore", "session");
+const SERVER: &[(&str, &str)] = python_modules!("agent": "copies", "server", "patroni");
+const SESSION: &[(&str, &str)] = python_modules!("agent": "masking", "export", "restore", "session");
 const HEALTH: &[(&str, &str)] = python_modules!("agent": "health");
 const TEMPORARY: &[(&str, &str)] = python_modules!("agent": "copies", "server", "temporary");
 const TIMESCALEDB: &str = "timescaledb";
@@ -28,6 +28,9 @@ pub(crate) struct Instance {
     /// The systemd unit, which is also the role of the hosts that run the instance.
     pub unit: &'static str,
     config_file: Option<&'static str>,
+    /// The earlier time as of which the repository is read, in pgBackRest's notation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repository_time: Option<String>,
 }
 
 impl Instance {
@@ -42,6 +45,7 @@ impl Instance {
             port: inventory.postgres.port,
             unit: "patroni",
             config_file: None,
+            repository_time: None,
         };
         let version = number(TIMESCALEDB, "version");
         let timescaledb = (context[TIMESCALEDB]["enabled"] == true).then(|| Self {
@@ -51,6 +55,7 @@ impl Instance {
             port: number(TIMESCALEDB, "port").try_into().unwrap_or_default(),
             unit: TIMESCALEDB,
             config_file: Some("/etc/timescaledb/postgresql.conf"),
+            repository_time: None,
         });
         std::iter::once(cluster).chain(timescaledb).collect()
     }
@@ -76,7 +81,7 @@ impl Instance {
     /// Returns a script that starts the recovery agent, which serves requests from its standard
     /// input.
     pub(crate) fn session_script(&self) -> String {
-        format!("exec {}", self.agent(SESSION))
+        format!("exec {}", self.agent(&[SERVER, SESSION].concat()))
     }
 
     /// Returns a read-only script that reports whether the current timeline is restorable. The
@@ -96,6 +101,11 @@ impl Instance {
 /// hold an [`Instance`] as JSON.
 pub(crate) fn temporary_instance_agent() -> String {
     agent(TEMPORARY, "\"$instance\"")
+}
+
+/// Returns the modules with which another agent can control a server and its Patroni.
+pub(crate) fn server_modules() -> Vec<(&'static str, &'static str)> {
+    [READER, SERVER].concat()
 }
 
 fn agent(modules: &[(&str, &str)], fields: &str) -> String {

@@ -40,7 +40,7 @@ printf '#!/bin/sh\\n%s\\n' 'case \"$*\" in *--check*) exec \"${0%/*}/pg_upgrade.
     'echo planted >&2; exit 1' >pg_upgrade
 chmod 0755 pg_upgrade";
 
-fn install_old_packages(stage: &Stage) -> Result {
+pub(super) fn install_old_packages(stage: &Stage) -> Result {
     let mut bookworm = stage.lab.clone();
     bookworm.os = HostOs::Bookworm;
     let image = bookworm.run(seconds(900), &["image"])?.stdout;

@@ -70,6 +70,8 @@ mod last_man_standing;
 mod lock;
 mod lockout;
 mod major_upgrade;
+mod masked_copy;
+mod online_upgrade;
 mod members;
 mod node_outage;
 mod patch;
@@ -225,6 +227,8 @@ const OTHERS: &[&[Drill]] = &[
     lock::DRILLS,
     lockout::DRILLS,
     major_upgrade::DRILLS,
+    online_upgrade::DRILLS,
+    masked_copy::DRILLS,
     member_commands::DRILLS,
     members::DRILLS,
     mount_point::DRILLS,

@@ -1,4 +1,4 @@
-//! Runs a shell scenario that downloads its own programs.
+//! Runs a drill that is a shell scenario.
 
 use std::time::Duration;
 
@@ -8,9 +8,20 @@ use crate::stage::Stage;
 
 /// Runs the phase `download` of `DIRECTORY/scenario.sh` in the machine's network, and then `phases` in the lab's.
 pub fn download_and_run(stage: &Stage, directory: &str, phases: &str, limit: Duration) -> Result {
-    let lab = repository_root().join("tests/lab");
-    let script = format!("PATH='{0}':$PATH bash '{0}/drills/{directory}/scenario.sh'", lab.display());
+    let script = command(directory);
     let download = TimedCommand::new(limit, ["sh", "-c", &format!("{script} download")]);
     stage.lab.with_lab_env(download).dir(&stage.workdir.path(".")).run()?.ok()?;
     stage.workdir.shell(&stage.lab, limit, &format!("{script} {phases}"))?.run()?.ok().map(drop)
+}
+
+/// Runs `phases` of `DIRECTORY/scenario.sh` in the lab's network, and returns the lines that they print.
+pub fn run(stage: &Stage, directory: &str, phases: &str, limit: Duration) -> Result<String> {
+    let script = format!("{} {phases}", command(directory));
+    let output = stage.workdir.shell(&stage.lab, limit, &script)?.run()?.ok()?;
+    Ok(output.stdout.lines().collect::<Vec<_>>().join("; "))
+}
+
+fn command(directory: &str) -> String {
+    let lab = repository_root().join("tests/lab");
+    format!("PATH='{0}':$PATH bash '{0}/drills/{directory}/scenario.sh'", lab.display())
 }

@@ -1,6 +1,7 @@
 """Reads a pgBackRest stanza: its backups, timelines and WAL."""
 
 import contextlib
+import dataclasses
 import json
 import os
 import re
@@ -31,7 +32,7 @@ class Archive:
         self.segments: dict[str, tuple[str, int]] = {}
 
     def _pgbackrest(self, *arguments: str, **options: Any) -> str:
-        command = ["pgbackrest", f"--stanza={self.instance.stanza}", "--io-timeout=20", *arguments]
+        command = [*self.instance.pgbackrest(), "--io-timeout=20", *arguments]
         return run(command, postgres=True, **options)
 
     def _json(self, *arguments: str) -> Any:
@@ -52,6 +53,31 @@ class Archive:
     @cached_property
     def info(self) -> Json:
         return self._read_info()
+
+    def select_database(self, time: float | None, label: str | None) -> bool:
+        """Turns to the data from before a major upgrade if the time or the backup is that old, and returns whether.
+
+        Each upgrade adds a database to the stanza, with its own backups and WAL.
+        """
+        databases = self.info["databases"]
+        matches = [
+            backup["database"]
+            for backup in self.info["backups"]
+            if backup["label"] == label or (time is not None and backup["completed"] <= time)
+        ]
+        if not matches or matches[-1] == databases[-1]["id"]:
+            return False
+        (chosen,) = self.info["databases"] = [database for database in databases if database["id"] == matches[-1]]
+        self.instance = dataclasses.replace(self.instance, version=int(chosen["version"]))
+        if not Path(self.instance.program("postgres")).exists():
+            hint = f"install the package postgresql-{chosen['version']} on the PostgreSQL nodes"
+            raise AgentError(f"the target is before an upgrade from PostgreSQL {chosen['version']}", hint)
+        if time is not None and all(run["archived"] + 1 < time for run in self.list_segments()):
+            raise AgentError(
+                f"the target is after the upgrade from PostgreSQL {chosen['version']}, but before the next backup",
+                "`hacluster backup list` shows the backups and the recoverable ranges",
+            )
+        return True
 
     @cached_property
     def directory(self) -> str:

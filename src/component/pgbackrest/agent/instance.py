@@ -8,6 +8,8 @@ from pathlib import Path
 from host_agent.process import AgentError, Json, execute, run, sleep
 
 SOCKETS = "/var/run/postgresql"
+# Exists while an online upgrade keeps a copy of the data for another major version.
+UPGRADE_STATE = Path("/var/lib/hacluster/upgrade/state.json")
 # Settings of a role or database must not block the agent's own statements.
 SESSION_OPTIONS = "-c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=0"
 ARCHIVE_STALL_SECONDS = 20
@@ -22,6 +24,8 @@ class Instance:
     unit: str
     # Set if the configuration is outside the data directory.
     config_file: str | None
+    # Set to read the repository as it was at an earlier time.
+    repository_time: str | None = None
 
     @classmethod
     def parse(cls, fields: Json) -> "Instance":
@@ -29,6 +33,10 @@ class Instance:
 
     def program(self, name: str) -> str:
         return f"/usr/lib/postgresql/{self.version}/bin/{name}"
+
+    def pgbackrest(self) -> list[str]:
+        as_of = ["--repo=1", f"--repo-target-time={self.repository_time}"] if self.repository_time else []
+        return ["pgbackrest", f"--stanza={self.stanza}", *as_of]
 
     def control_data(self, directory: Path) -> dict[str, str]:
         """Returns the fields of pg_controldata, or nothing if the directory holds no cluster."""

@@ -7,6 +7,7 @@ import hmac
 import http.client
 import json
 import os
+import re
 import ssl
 import time
 from collections.abc import Sequence
@@ -15,7 +16,7 @@ from pathlib import Path
 
 import yaml
 
-from hacluster_node import http_request, mutual_tls
+from hacluster_node import http_request, mutual_tls, write_durably
 from host_agent.process import AgentError, Json, Progress, execute, sleep, wait_until
 
 CONFIG = "/etc/patroni/config.yml"
@@ -128,6 +129,50 @@ class Patroni:
         if not wait_until(try_reset, state["ttl"] + 5, 1):
             running = state["leader"] or ", ".join(state["active"]) or "a member"
             raise AgentError(f"the switch was abandoned, because {running} is running with the previous data")
+
+    @property
+    def version(self) -> int:
+        """The major version of PostgreSQL that Patroni is configured to run."""
+        return int(Path(self.config["postgresql"]["bin_dir"]).parent.name)
+
+    def use_data(self, data: Path, version: int) -> bool:
+        """Points Patroni's next start at the data of a major version. Returns whether that is a change."""
+        if self.version == version:
+            return False
+        wanted = {"data_dir": json.dumps(str(data)), "bin_dir": f"/usr/lib/postgresql/{version}/bin"}
+        pattern = re.compile(r"^( +(data_dir|bin_dir):).*", re.MULTILINE)
+        text = pattern.sub(lambda line: f"{line[1]} {wanted[line[2]]}", Path(CONFIG).read_text())
+        write_durably(Path(CONFIG), text, 0o640, "postgres")
+        del self.config
+        return True
+
+    def system_id(self) -> str:
+        """Returns the system identifier of the only data that Patroni runs."""
+        answer = self._transaction([{"request_range": {"key": self._key("initialize")}}])
+        entries = answer["responses"][0]["response_range"].get("kvs", [])
+        return base64.b64decode(entries[0]["value"]).decode() if entries else ""
+
+    def replace_system_id(self, system_id: str) -> None:
+        """Changes the cluster's identity, provided that this member still holds the leader lock."""
+        deletions = [{"request_delete_range": {"key": self._key(name)}} for name in ("status", "history", "failover")]
+        identity = {"request_put": {"key": self._key("initialize"), "value": encode(system_id.encode())}}
+        name = encode(self.config["name"].encode())
+        is_leader = {"key": self._key("leader"), "target": "VALUE", "result": "EQUAL", "value": name}
+        if not self._transaction([*deletions, identity], [is_leader]).get("succeeded"):
+            raise AgentError("this member has lost the leader lock")
+
+    def ignore_slots(self, prefix: str, names: list[str]) -> None:
+        """Makes `names` the only slots with the prefix that Patroni does not drop."""
+        key = self._key("config")
+        (entry,) = self._transaction([{"request_range": {"key": key}}])["responses"][0]["response_range"]["kvs"]
+        config = json.loads(base64.b64decode(entry["value"]))
+        others = [slot for slot in config.pop("ignore_slots", []) if not slot.get("name", "").startswith(prefix)]
+        if slots := others + [{"name": name} for name in names]:
+            config["ignore_slots"] = slots
+        unchanged = {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": entry["mod_revision"]}
+        put = {"request_put": {"key": key, "value": encode(json.dumps(config).encode())}}
+        if not self._transaction([put], [unchanged]).get("succeeded"):
+            raise AgentError("Patroni's configuration was changed at the same time", "run the command again")
 
     def password_statements(self) -> str:
         """Returns SQL that gives the internal roles the passwords that Patroni uses now."""

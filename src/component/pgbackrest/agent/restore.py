@@ -1,5 +1,6 @@
 """The steps of a restore on one host, and the cleanup after an unfinished restore."""
 
+import dataclasses
 import fcntl
 from pathlib import Path
 from typing import IO
@@ -10,7 +11,8 @@ from . import copies
 from .archive import Archive
 from .copies import Copy
 from .damage import find_damage
-from .instance import Instance
+from .export import MaskedExport
+from .instance import UPGRADE_STATE, Instance
 from .patroni import Patroni
 from .server import RecoveryServer, stop_unit
 
@@ -30,6 +32,7 @@ class Restore:
         self.server: RecoveryServer | None = None
         self.must_restart = False
         self.is_overwritten = False
+        self.export: MaskedExport | None = None
 
     def inspect(self) -> Json:
         data = self.instance.data
@@ -52,6 +55,9 @@ class Restore:
     def archive_current_wal(self) -> bool:
         return self.instance.archive_current_wal()
 
+    def select_database(self, time: float | None, label: str | None) -> bool:
+        return self.archive.select_database(time, label)
+
     def catalog(self, exact_since: float) -> Json:
         return self.archive.catalog(exact_since)
 
@@ -67,11 +73,23 @@ class Restore:
         fcntl.flock(self.step_lock, fcntl.LOCK_EX)
 
     def recover(self, mode: str, backup: Json, timeline: str, target: Json, end_of_archive: int | None) -> Json:
+        if (
+            mode != "beside"
+            and UPGRADE_STATE.exists()
+            and self.patroni
+            and self.patroni.version != self.instance.version
+        ):
+            hint = "run `hacluster upgrade --discard` first"
+            raise AgentError(f"an online upgrade keeps a copy for PostgreSQL {self.instance.version}", hint)
         stop_unit("postgres-beside" if mode == "beside" else "hacluster-recovery")
+        instance = self.archive.instance
+        if instance.version != self.instance.version:
+            # The programs of an earlier version cannot read the live data directory.
+            instance = dataclasses.replace(instance, data=Path("/nonexistent"))
         locations = [*self.archive.tablespaces(backup["label"]), *copies.tablespaces(self.instance.data)]
         if mode == "in_place":
             self.stop_service()
-        copy = {"staged": Copy.staged, "beside": Copy.beside, "in_place": Copy.in_place}[mode](self.instance)
+        copy = {"staged": Copy.staged, "beside": Copy.beside, "in_place": Copy.in_place}[mode](instance)
         self.server = RecoveryServer(copy, self.progress)
         for location in locations:
             copy.add_tablespace(location)
@@ -93,6 +111,18 @@ class Restore:
     def serve_beside(self, port: int) -> None:
         self._server().serve_beside(port)
         self.server = None
+
+    def plan_export(self, database: str, rules: dict[str, str]) -> Json:
+        """Checks masking rules against the recovered data."""
+        assert self.patroni is not None
+        self._server().promote({}, 1)
+        password = self.patroni.config["postgresql"]["authentication"]["replication"]["password"]
+        self.export = MaskedExport(self._server(), database, password)
+        return self.export.plan(rules)
+
+    def read_export(self) -> str | None:
+        assert self.export is not None
+        return self.export.read()
 
     def stop_service(self) -> int:
         """Stops PostgreSQL, and returns the highest timeline that this member has seen."""
@@ -124,12 +154,18 @@ class Restore:
             if self.patroni:
                 self.patroni.reset_cluster(system_id)
             kept = None if server.copy.is_live else server.copy.replace_live_files(copies.KEPT_PREFIX + run_id)
+            is_other_version = bool(self.patroni and self.patroni.use_data(self.instance.data, self.instance.version))
             self.must_restart = self.is_overwritten = False
             if is_started := self._is_installed():
                 execute(["systemctl", "start", "--no-block", self.instance.unit])
             server.close()
             self.server = None
-        return {"system_id": system_id, "kept": kept and str(kept), "is_started": is_started}
+        return {
+            "system_id": system_id,
+            "kept": None if is_other_version else kept and str(kept),
+            "is_started": is_started,
+            "is_other_version": is_other_version,
+        }
 
     def wait_until_primary(self) -> int:
         """Waits until the restored instance accepts writes, and returns its timeline."""
@@ -147,6 +183,8 @@ class Restore:
             own = self.instance.system_id()
             if own and own != system_id:
                 self.instance.data.rename(copies.in_slot(self.instance.data, own))
+            if self.patroni:
+                self.patroni.use_data(self.instance.data, self.instance.version)
             self.must_restart = False
             run(["systemctl", "start", self.instance.unit])
 
@@ -173,6 +211,8 @@ class Restore:
 
     def clean_up(self, is_connected: bool) -> str | None:
         """Removes an unfinished recovery and restarts a stopped service. Returns a warning, if any."""
+        if self.export:
+            self.export.close()
         if self.server:
             self.server.close()
         if self.patroni and self.must_restart and (self.is_overwritten or not (is_connected or self.server)):

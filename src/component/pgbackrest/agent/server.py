@@ -58,8 +58,7 @@ class RecoveryServer:
     def _pgbackrest(self) -> list[str]:
         # The live server archives through the default spool and locks, and a restore empties the spool.
         return [
-            "pgbackrest",
-            f"--stanza={self.instance.stanza}",
+            *self.instance.pgbackrest(),
             f"--pg1-path={self.copy.data}",
             f"--spool-path={self.scratch}/spool",
             f"--lock-path={self.scratch}/lock",

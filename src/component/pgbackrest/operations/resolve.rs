@@ -34,6 +34,10 @@ pub(crate) struct Request<'a> {
     time: Option<Timestamp>,
     timeline: Option<u32>,
     pub zone: TimeZone,
+    /// Whether the primary archives its current WAL first.
+    archives_wal: bool,
+    /// Whether the recovery runs in a temporary instance, which can have another major version than the cluster.
+    is_temporary: bool,
 }
 
 pub(crate) struct Resolved {
@@ -44,6 +48,8 @@ pub(crate) struct Resolved {
     /// The target as described to the user.
     pub description: String,
     pub warnings: Vec<String>,
+    /// Whether the target is older than the last major upgrade.
+    pub is_before_upgrade: bool,
 }
 
 impl<'a> Request<'a> {
@@ -55,7 +61,8 @@ impl<'a> Request<'a> {
         let (usage, now) = (|message| Failure::new(Reason::Usage, message), Timestamp::now());
         let zone = cluster_zone(inventory.cluster.timezone.as_deref());
         let Target::Time(written) = target else {
-            return Ok(Self { target, time: None, timeline, zone: zone.unwrap_or(TimeZone::UTC) });
+            let zone = zone.unwrap_or(TimeZone::UTC);
+            return Ok(Self { target, time: None, timeline, zone, archives_wal: true, is_temporary: false });
         };
         let zone = zone.map_err(usage)?;
         let time = written.resolve(&zone, now.round(jiff::Unit::Second).unwrap_or(now)).map_err(usage)?;
@@ -65,17 +72,35 @@ impl<'a> Request<'a> {
                 usage(message).hint("check the time zone; `latest` restores everything that is archived")
             );
         }
-        Ok(Self { target, time: Some(time), timeline, zone })
+        Ok(Self { target, time: Some(time), timeline, zone, archives_wal: true, is_temporary: false })
+    }
+
+    pub(crate) fn for_temporary_instance(self) -> Self {
+        Self { is_temporary: true, ..self }
+    }
+
+    /// Leaves the cluster and its repository unchanged, so the newest commits may be missing.
+    pub(crate) fn without_archiving(self) -> Self {
+        Self { archives_wal: false, ..self }
     }
 
     pub(crate) async fn resolve(&self, session: &mut Session<'_>) -> Result<Resolved, Failure> {
         let primary = session.members.states.iter().position(|state| state.is_primary);
         let agent = &mut session.members.agents[primary.unwrap_or(0)];
+        let must_archive =
+            primary.is_some() && self.archives_wal && session.instance.repository_time.is_none();
         let is_archived =
-            primary.is_none() || agent.call("archive_current_wal", json!({})).await.unwrap_or(false);
+            !must_archive || agent.call("archive_current_wal", json!({})).await.unwrap_or(false);
+        let label = if let Target::Backup(label) = self.target { Some(label) } else { None };
+        let choice = json!({ "time": self.time.map(Timestamp::as_second), "label": label });
+        let is_before_upgrade = agent.call("select_database", choice.clone()).await;
+        let is_before_upgrade: bool =
+            is_before_upgrade.map_err(|failure| failure.hint("nothing was changed"))?;
         let catalog = read_catalog(agent, self.time.unwrap_or(Timestamp::MAX)).await;
         let catalog = catalog.map_err(|failure| failure.hint("nothing was changed"))?;
-        check_restorable(&catalog, session.instance.version)?;
+        if !(is_before_upgrade && self.is_temporary) {
+            check_restorable(&catalog, session.instance.version)?;
+        }
         let reporter = Reporter::for_read_only(session.ui);
         let mut search = Search { agent, catalog: &catalog, reporter: &reporter, found: BTreeMap::new() };
         let mut plan = self.plan(&mut search).await?;
@@ -92,7 +117,12 @@ impl<'a> Request<'a> {
             ));
         }
         let (argument, description) = self.describe(&plan);
-        Ok(Resolved { catalog, plan, argument, description, warnings })
+        if is_before_upgrade {
+            for agent in &mut session.members.agents {
+                agent.call::<bool>("select_database", choice.clone()).await?;
+            }
+        }
+        Ok(Resolved { catalog, plan, argument, description, warnings, is_before_upgrade })
     }
 
     async fn plan(&self, search: &mut Search<'_>) -> Result<RecoveryPlan, Failure> {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::session::Session;
 use crate::base::shell::quote;
-use crate::component::pgbackrest::operations::repository::repository_host;
+use crate::component::pgbackrest::operations::repository::{repository_host, upgrade_stanza};
 use crate::exec::{StopSignals, wait_for_signals};
 use crate::report::error::{Exit, Failure};
 use crate::workspace::connection::host_agent::HostAgent;
@@ -25,6 +25,8 @@ pub(crate) struct Switch {
     /// files.
     pub history_files: BTreeMap<u32, String>,
     pub highest_timeline: u32,
+    /// Whether the data is older than the stanza's last upgrade, so that the stanza must be upgraded again.
+    pub is_before_upgrade: bool,
 }
 
 #[derive(Deserialize)]
@@ -34,6 +36,8 @@ struct Replaced {
     /// Whether the service is started after the switch. This is false on a rebuilt host, where
     /// `apply` has yet to install the service.
     is_started: bool,
+    /// Whether Patroni ran another major version until now.
+    is_other_version: bool,
 }
 
 impl Switch {
@@ -59,9 +63,16 @@ impl Switch {
             result = self.replace_data(session, leader.as_deref()) => result?,
             () = second_press => return Ok(Exit::Aborted),
         };
+        if self.is_before_upgrade
+            && session.instance.component().is_none()
+            && let Some(hosts) = &session.locked
+        {
+            upgrade_stanza(ui, session.workspace, hosts, &session.members.states[self.member].host).await;
+        }
+        let takes_backup = !needs_apply_before_backup(session, &replaced);
         let exit = match timeline {
             Some(timeline) => tokio::select! {
-                () = self.rejoin_and_back_up(session, timeline) => Exit::Clean,
+                () = self.rejoin_and_back_up(session, timeline, takes_backup) => Exit::Clean,
                 () = wait_for_signals(stops, 1) => {
                     ui.print_error("the data is restored; check `hacluster status`, and run `hacluster reinit` for any replica that does not stream");
                     Exit::Interrupted
@@ -128,7 +139,7 @@ impl Switch {
 
     /// Rejoins the replicas and takes a new backup. The data is already restored, so failures are
     /// only warnings.
-    async fn rejoin_and_back_up(&self, session: &mut Session<'_>, timeline: u32) {
+    async fn rejoin_and_back_up(&self, session: &mut Session<'_>, timeline: u32, takes_backup: bool) {
         let stall = (3 * session.setting("loop_wait").as_secs() + 5).max(15);
         let fields = json!({ "timeline": timeline, "stall": stall });
         let primary = &session.members.states[self.member].host;
@@ -142,7 +153,8 @@ impl Switch {
             Some(
                 session
                     .locked
-                    .as_ref()?
+                    .as_ref()
+                    .filter(|_| takes_backup)?
                     .run_checked(&backup_host, &script, BACKUP_TIMEOUT)
                     .await
                     .err()?
@@ -159,7 +171,8 @@ impl Switch {
             session.ui.print_error(&format!("warning: {}", failure.message));
         }
         match backup_error {
-            None => session.report("took a new backup"),
+            None if takes_backup => session.report("took a new backup"),
+            None => {}
             Some(cause) => {
                 session.ui.print_error(&format!(
                     "warning: the new backup failed; run `hacluster backup now`: {cause}"
@@ -184,6 +197,9 @@ impl Switch {
         } else {
             format!("\nRun `hacluster apply` to start {}.\n", session.instance.title())
         };
+        if needs_apply_before_backup(session, replaced) {
+            text += "Then take a backup with `hacluster backup now --full`.\n";
+        }
         for (absent, _) in &session.members.absent {
             text +=
                 &format!("If {absent} does not stream when it returns, run `hacluster reinit {absent}`.\n");
@@ -198,6 +214,11 @@ impl Switch {
         }
         Ok(session.ui.print_success(&text)?)
     }
+}
+
+/// Returns whether pgBackRest's configuration names another data directory, or the repository may be empty by now.
+fn needs_apply_before_backup(session: &Session<'_>, replaced: &Replaced) -> bool {
+    replaced.is_other_version || session.instance.repository_time.is_some()
 }
 
 /// Drops all agent sessions after the connection to the restoring node is lost.

@@ -1,6 +1,6 @@
 //! Operations that commands perform on PostgreSQL itself, outside a plan.
 //!
-//! `dsn` computes connection URLs, and `upgrade` builds the script for a major upgrade. Operations on the
+//! `dsn` computes connection URLs, and `upgrade` changes the major version. Operations on the
 //! members of the cluster are in `patroni::operations`, and restores are in `pgbackrest::operations`.
 
 pub(crate) mod dsn;

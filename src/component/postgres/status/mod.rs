@@ -15,6 +15,8 @@ const QUERY: &str = "select slot_name, slot_type, wal_status,
     (select setting from pg_settings where name = 'max_slot_wal_keep_size')
     from pg_replication_slots where not temporary and not pg_is_in_recovery()";
 
+const UPGRADE_SLOT_PREFIX: &str = "hacluster_upgrade_";
+
 fn probe_script(inventory: &Inventory) -> String {
     let port = inventory.postgres.port;
     format!("cd / && runuser -u postgres -- psql -p {port} -AtXqc \"{QUERY}\" 2>/dev/null || :")
@@ -29,7 +31,7 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
 }
 
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
-    let (mut section, mut undeclared) = (StatusSection::default(), Vec::new());
+    let (mut section, mut undeclared, mut has_upgrade_copy) = (StatusSection::default(), Vec::new(), false);
     let is_declared = |name: &str| cluster.inventory.postgres.slot.iter().any(|slot| *slot.name == *name);
     let script = probe_script(cluster.inventory);
     for host in cluster.hosts_with_role("patroni") {
@@ -38,10 +40,17 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         for slot in output.lines().filter_map(SlotUsage::parse) {
             section.findings.problems.extend(slot.lag_warning());
             // A subscription creates its own `pg_` slots during the initial synchronization.
-            if slot.is_logical && !is_declared(slot.name) && !slot.name.starts_with("pg_") {
+            if slot.name.starts_with(UPGRADE_SLOT_PREFIX) {
+                has_upgrade_copy = true;
+            } else if slot.is_logical && !is_declared(slot.name) && !slot.name.starts_with("pg_") {
                 undeclared.push(slot.name);
             }
         }
+    }
+    if has_upgrade_copy {
+        let text =
+            "a copy for another major version receives all writes, until `hacluster upgrade --discard`";
+        section.lines.push(("online upgrade", text.to_owned(), LineSeverity::Normal));
     }
     if !undeclared.is_empty() {
         let names = undeclared.join(", ");

@@ -17,6 +17,8 @@ choice! {
     GrantOn: "\"database\", \"schema\", \"tables\" or \"sequences\"" {
         Database = "database", Schema = "schema", Tables = "tables", Sequences = "sequences",
     }
+    /// The way in which `import backup` hides the values of a column.
+    MaskRule: "\"hash\", \"email\", \"clear\" or \"keep\"" { Hash = "hash", Email = "email", Clear = "clear", Keep = "keep" }
     /// The type of a replication slot.
     SlotType: "\"logical\" or \"physical\"" { Logical = "logical", Physical = "physical" }
     /// An SQL privilege.
@@ -86,6 +88,10 @@ table! {
         connection_limit: Option<ConnectionLimit>;
         /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
         instance: PostgresInstance = PostgresInstance::Cluster;
+        /// allow `import backup` to delete the data, as in a staging cluster
+        replaceable: bool = false;
+        /// masking rules of `import backup` by column, such as `{ "customers.email" = "email" }`
+        mask: BTreeMap<String, MaskRule>;
     }
 }
 

@@ -93,9 +93,9 @@ fn repair_missing_package(stage: &mut Stage, replica: &str) -> Result {
 /// Runs the check of `hacluster upgrade`, which loads every library. The target is the same major
 /// version, because the lab has the extensions for no other.
 fn ensure_upgrade_check_passes(stage: &Stage, primary: &str) -> Result {
-    let functions = include_str!("../../../../src/component/postgres/operations/upgrade.sh");
+    let functions = include_str!("../../../../src/component/postgres/operations/upgrade/upgrade.sh");
     let script =
-        format!("{functions}\nupgrade check /var/lib/postgresql/next/cold /usr/lib/postgresql/17/bin");
+        format!("{functions}\nupgrade copy /var/lib/postgresql/next/cold /usr/lib/postgresql/17/bin --check");
     stage.lab.try_sh(primary, seconds(120), &script)?.ok().map(drop)
 }
 

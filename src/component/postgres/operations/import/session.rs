@@ -23,10 +23,10 @@ use crate::workspace::connection::host_agent::HostAgent;
 use crate::workspace::state_dir::inventory_state_dir;
 
 /// The agent's modules. Each module is listed after the modules that it imports.
-const MODULES: &[(&str, &str)] = python_modules!(
+pub(crate) const MODULES: &[(&str, &str)] = python_modules!(
     "import_agent": "capabilities", "database", "servers", "catalog", "staging", "findings", "collations",
-    "omissions", "replicability", "roles", "settings", "assessment", "transfer", "comparison", "replication",
-    "coverage", "cutover", "requests"
+    "omissions", "replicability", "roles", "settings", "assessment", "transfer", "comparison", "subscription",
+    "live_comparison", "replication", "coverage", "cutover", "script_load", "requests"
 );
 
 pub(crate) struct ImportSession<'a> {
@@ -34,7 +34,7 @@ pub(crate) struct ImportSession<'a> {
     pub workspace: &'a Workspace,
     /// The agent on the primary.
     pub agent: HostAgent,
-    links: connect::HostConnections,
+    pub links: connect::HostConnections,
 }
 
 impl<'a> ImportSession<'a> {

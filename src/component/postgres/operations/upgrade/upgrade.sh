@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Upgrades a copy of PostgreSQL's data to another major version. The old data is kept.
+# Upgrades PostgreSQL's data to another major version, by copying it or with hard links.
 
 # upgrade_setting NAME: prints a PostgreSQL setting from the local Patroni configuration.
 upgrade_setting() {
@@ -32,13 +32,47 @@ if not dcs.initialize(create_new=False, sysid=sys.argv[1]):
 END
 }
 
-# upgrade check|go DATA PROGRAMS: DATA and PROGRAMS are the new version's directories. `check` works
-# while the old server runs. `go` requires Patroni to be stopped on all hosts.
+# upgrade_control PROGRAMS DATA FIELD: prints a field of pg_controldata.
+upgrade_control() { LC_ALL=C "$1/pg_controldata" "$2" | sed -n "s/^$3: *//p"; }
+
+# upgrade_unlock DATA: pg_upgrade --link disables the old data, which stays usable until the new data is started.
+upgrade_unlock() { [ ! -e "$1/global/pg_control.old" ] || mv "$1/global/pg_control.old" "$1/global/pg_control"; }
+
+# upgrade_convert copy|link OLD OLD_PROGRAMS WORK PROGRAMS [--check]: writes the upgraded data to WORK/data.
+upgrade_convert() (
+    method=$1 old=$2 before=$3 work=$4 programs=$5 check=${6:-}
+    cd "$work" || return 1
+    set -- -D "$work/data" -E UTF8 --locale=C.UTF-8 -A peer
+    [ "$(upgrade_control "$before" "$old" 'Data page checksum version')" = 0 ] || set -- "$@" --data-checksums
+    if ! runuser -u postgres -- "$programs/initdb" "$@" >"$work/log" 2>&1; then
+        tail -n 5 "$work/log" >&2
+        return 1
+    fi
+    # pg_upgrade loads the library of every extension, and some libraries must be preloaded.
+    runuser -u postgres -- sed -nE '/^(shared_preload_libraries|cron\.database_name) =/p' "$old/postgresql.conf" |
+        runuser -u postgres -- tee "$work/data/postgresql.auto.conf" >/dev/null
+    set -- -b "$before" -B "$programs" -d "$old" -D "$work/data" -U postgres
+    [ "$method" = copy ] || set -- "$@" --link
+    if ! runuser -u postgres -- "$programs/pg_upgrade" "$@" ${check:+"$check"} >"$work/log" 2>&1; then
+        # pg_upgrade lists the incompatible objects in separate files.
+        tail -n 12 "$work/log" >&2
+        find "$work/data" -name '*.txt' -exec head -n 20 {} + >&2
+        return 1
+    fi
+    runuser -u postgres -- truncate -s 0 "$work/data/postgresql.auto.conf"
+)
+
+# upgrade copy|link DATA PROGRAMS [--check]: DATA and PROGRAMS are the new version's directories. The check works
+# while the old server runs. The upgrade requires Patroni to be stopped on all hosts, and can be repeated.
 upgrade() {
-    how=$1 new=$2 programs=$3
+    method=$1 new=$2 programs=$3 check=${4:-}
     old=$(upgrade_setting data_dir) before=$(upgrade_setting bin_dir)
     folder=${new%/*}
     work=$folder/.hacluster-upgrade
+    if [ -e /var/lib/hacluster/upgrade/state.json ]; then
+        echo 'an online upgrade keeps a second copy of the data: remove it with "hacluster upgrade --discard"' >&2
+        return 1
+    fi
     if [ -e "$new/PG_VERSION" ]; then
         echo "$new already contains data: if it is not needed, move it elsewhere" >&2
         return 1
@@ -48,36 +82,38 @@ upgrade() {
         return 1
     fi
     install -d -o postgres -g postgres "$folder"
-    upgrade_room "$folder" "$old" || return 1
     rm -rf "$work"
+    [ "$method" = link ] || upgrade_room "$folder" "$old" || return 1
     install -d -o postgres -g postgres -m 0700 "$work"
-    cd "$work" || return 1
-    sums=$("$before/pg_controldata" "$old" | sed -n 's/^Data page checksum version: *//p')
-    set -- -D "$work/data" -E UTF8 --locale=C.UTF-8 -A peer
-    [ "$sums" = 0 ] || set -- "$@" --data-checksums
-    if ! runuser -u postgres -- "$programs/initdb" "$@" >"$work/log" 2>&1; then
-        tail -n 5 "$work/log" >&2
+    upgrade_unlock "$old"
+    upgrade_convert "$method" "$old" "$before" "$work" "$programs" "$check" || { upgrade_unlock "$old"; return 1; }
+    # The new directory appears last, so that its presence shows a later run that the conversion is complete.
+    if [ -z "$check" ] && ! { upgrade_tell "$(upgrade_control "$programs" "$work/data" 'Database system identifier')" &&
+        mv -T "$work/data" "$new"; }; then
+        upgrade_unlock "$old"
+        upgrade_tell "$(upgrade_control "$before" "$old" 'Database system identifier')"
         return 1
     fi
-    # pg_upgrade loads the library of every extension, and some libraries must be preloaded.
-    runuser -u postgres -- sed -nE '/^(shared_preload_libraries|cron\.database_name) =/p' "$old/postgresql.conf" |
-        runuser -u postgres -- tee "$work/data/postgresql.auto.conf" >/dev/null
-    set -- -b "$before" -B "$programs" -d "$old" -D "$work/data" -U postgres
-    [ "$how" = go ] || set -- "$@" --check
-    if ! runuser -u postgres -- "$programs/pg_upgrade" "$@" >"$work/log" 2>&1; then
-        # pg_upgrade lists the incompatible objects in separate files.
-        tail -n 12 "$work/log" >&2
-        find "$work/data" -name '*.txt' -exec head -n 20 {} + >&2
-        return 1
+    sync "$folder" && rm -rf "$work"
+}
+
+# upgrade_progress DATA PROGRAMS: prints the version that Patroni is set up for, and the state of this member's data:
+# `converted`, or the state in its pg_control.
+upgrade_progress() {
+    old=$(upgrade_setting data_dir) before=$(upgrade_setting bin_dir)
+    basename "${before%/bin}"
+    [ "$old" != "$1" ] || return 0
+    if [ -e "$1/PG_VERSION" ]; then
+        [ "$(upgrade_control "$2" "$1" 'Database system identifier')" != "$(upgrade_identity)" ] || echo converted
+    else
+        upgrade_unlock "$old"
+        upgrade_control "$before" "$old" 'Database cluster state'
     fi
-    if [ "$how" = go ]; then
-        runuser -u postgres -- truncate -s 0 "$work/data/postgresql.auto.conf"
-        mv -T "$work/data" "$new" && sync "$folder" || return 1
-        upgrade_tell "$("$programs/pg_controldata" "$new" | sed -n 's/^Database system identifier: *//p')" || {
-            # The old server stays in use, so delete this copy before it becomes stale.
-            rm -rf "$new"
-            return 1
-        }
-    fi
-    cd / && rm -rf "$work"
+}
+
+# upgrade_identity: prints the system identifier in etcd.
+upgrade_identity() {
+    python3 -c 'from patroni.config import Config
+from patroni.dcs import get_dcs
+print(get_dcs(Config("/etc/patroni/config.yml")).get_cluster().initialize)'
 }

@@ -14,7 +14,8 @@ select c.oid, c.oid::regclass::text, c.relkind, c.relpersistence = 'u',
 from pg_class c join pg_namespace n on n.oid = c.relnamespace
 where c.oid >= {FIRST_USER_OID} and c.relkind in ('r', 'p', 'S', 'm') and c.relpersistence <> 't'
     and n.nspname <> 'information_schema' and n.nspname <> all(%s)
-    and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')
+    and (%s or not exists (
+        select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e'))
 order by n.nspname, c.relname
 """
 USER_OBJECT = f"""
@@ -49,13 +50,13 @@ class Relation:
 
 @dataclasses.dataclass
 class Contents:
-    """The tables, sequences and materialized views of a database, except for those of extensions."""
+    """The tables, sequences and materialized views of a database. By default, those of extensions are left out."""
 
     relations: list[Relation]
 
     @classmethod
-    def read(cls, session: Session, excluded_schemas: list[str]) -> "Contents":
-        return cls([Relation(*row) for row in session.query(RELATIONS, excluded_schemas)])
+    def read(cls, session: Session, excluded_schemas: list[str], *, with_extensions: bool = False) -> "Contents":
+        return cls([Relation(*row) for row in session.query(RELATIONS, excluded_schemas, with_extensions)])
 
     @property
     def tables(self) -> list[Relation]:

@@ -9,6 +9,7 @@ from host_agent.process import AgentError
 from .catalog import FIRST_USER_OID, Contents, abbreviate
 from .database import Session
 from .replication import Replication
+from .subscription import Subscription
 
 # One transaction creates the publication and all its members, so a row with another xmin was written later.
 MEMBERS = """
@@ -64,10 +65,10 @@ select name, sum(hashtextextended(version, 0)) from objects group by 1
 """
 
 
-def require_replicated(replication: Replication, source: Session, contents: Contents) -> None:
+def require_replicated(replication: Subscription, source: Session, contents: Contents) -> None:
     """Fails unless every logged table has been in the publication and the subscription since the copy."""
     is_original: dict[int, bool] = dict(source.query(MEMBERS, replication.name))
-    with replication.staging.connect() as target:
+    with replication.connect_target() as target:
         subscribed = set(target.column(SUBSCRIBED, replication.name))
     tables, hint = contents.logged_tables, replication.restart_hint
     if missing := [table.name for table in tables if table.oid not in is_original]:

@@ -7,20 +7,18 @@ the staging database is known not to have been published.
 import contextlib
 import time
 
-from host_agent.process import AgentError, Json, Progress, shielded, sleep, wait_until
+from host_agent.process import AgentError, Progress, shielded, wait_until
 
-from .catalog import Contents, Relation, abbreviate, has_large_objects
-from .comparison import Comparison
+from .catalog import Contents, abbreviate, has_large_objects
 from .coverage import SchemaWatch, require_replicated
-from .database import Session, SqlError, identifier
+from .database import Session, identifier
+from .live_comparison import CATCH_UP_SECONDS, LiveComparison
 from .replication import WORKER_HINT, Replication
 from .staging import Staging
 from .transfer import copy_sequences, schema_digest
 
-CATCH_UP_SECONDS = 300
 # The longest wait for each of the two steps that block writers: disconnecting them, and applying the last changes.
 PAUSE_STEP_SECONDS = 4
-LOCK_NOT_AVAILABLE = "55P03"
 # Autovacuum workers have no user, and WAL senders do not write.
 CLIENTS = """
 from pg_stat_activity a join pg_roles r on r.oid = a.usesysid
@@ -43,6 +41,7 @@ class Cutover:
         # The watch starts first, so that it covers every later check and comparison.
         self.schema = SchemaWatch(replication, source)
         self.contents = Contents.read(source, self.staging.record.excluded_schemas)
+        self.comparison = LiveComparison(replication, source, progress)
 
     def check(self) -> None:
         """Fails if the cutover cannot succeed, and otherwise waits until the lag is small."""
@@ -56,7 +55,7 @@ class Cutover:
                 f"the source user cannot disconnect the sessions of {abbreviate(users)}",
                 "close these sessions, or grant pg_signal_backend to the source user if they are not superusers",
             )
-        self.wait_for_small_lag()
+        self.comparison.wait_for_small_lag()
 
     def check_unreplicated_changes(self) -> None:
         """Fails if the source has changed in a way that replication omits. The last call follows its closing."""
@@ -64,51 +63,6 @@ class Cutover:
         require_replicated(self.replication, self.source, self.contents)
         if has_large_objects(self.source):
             raise AgentError("the source now has large objects, which are not replicated", "import with a dump instead")
-
-    def wait_for_small_lag(self) -> None:
-        last_active = started = time.monotonic()
-        while not self.replication.catch_up(self.source, 1):
-            self.progress(f"catching up, {self.replication.lag(self.source)['lag_bytes'] >> 20} MiB behind")
-            if self.replication.has_worker():
-                last_active = time.monotonic()
-            if time.monotonic() - last_active > 30:
-                raise AgentError("the subscription is not running", WORKER_HINT)
-            if time.monotonic() - started > CATCH_UP_SECONDS:
-                raise AgentError(f"replication did not catch up within {CATCH_UP_SECONDS} s", WORKER_HINT)
-
-    def compare(self) -> list[Json]:
-        """Compares all replicated tables while the applications keep running."""
-        tables, connect = self.contents.logged_tables, self.replication.source.connect
-        with connect() as reader, connect() as locker, self.staging.connect() as target:
-            # Autovacuum gives up its lock after one second.
-            locker.query("set lock_timeout = '2s'")
-            comparison = Comparison(reader, target)
-            for number, table in enumerate(tables, 1):
-                self.progress(f"comparing {table.name}, table {number} of {len(tables)}")
-                with reader.read_transaction(), target.read_transaction():
-                    self.take_matching_snapshots(table, locker, reader, target)
-                    comparison.compare_table(table)
-            return comparison.require_equal(self.replication.restart_hint)
-
-    def take_matching_snapshots(self, table: Relation, locker: Session, *readers: Session) -> None:
-        """Blocks the writers of one table until replication has caught up, and takes each reader's snapshot."""
-        for _ in range(5):
-            self.wait_for_small_lag()
-            try:
-                with locker.read_transaction():
-                    locker.query(f"lock table only {table.name} in share mode")
-                    if self.replication.catch_up(self.source, 2):
-                        for reader in readers:
-                            reader.query(f"select from only {table.name} limit 0")
-                        return
-            except SqlError as error:
-                if error.code != LOCK_NOT_AVAILABLE:
-                    raise
-            sleep(2)
-        raise AgentError(
-            f"cannot compare {table.name}: a long transaction or a vacuum is using the table on the source",
-            "run the command again when that work has finished",
-        )
 
     def switch(self) -> float:
         """Closes the source and publishes the copy. Returns the seconds for which neither accepted clients."""

@@ -25,6 +25,8 @@ REPLICA_TRIGGERS = """
 select quote_ident(tgname) || ' on ' || tgrelid::regclass from pg_trigger
 where tgrelid = any(%s::oid[]) and tgenabled in ('A', 'R') and tgtype & 33 <> 0 order by 1
 """
+# The command for a database that cannot be replicated.
+DUMP = "hacluster import dump"
 KEY_HINT = "add a primary key that is not deferrable"
 
 
@@ -38,7 +40,7 @@ def has_equality(source: Session, table: str, column: str) -> bool:
     return True
 
 
-def check_keys(findings: Findings, source: Session, tables: list[Relation]) -> None:
+def check_keys(findings: Findings, source: Session, tables: list[Relation], alternative: str = DUMP) -> None:
     is_comparable: dict[int, bool] = {}
     incomparable: dict[str, str] = {}
     for table, column, type_oid, type_name in source.query(COMPARED_COLUMNS, [table.oid for table in tables]):
@@ -50,7 +52,7 @@ def check_keys(findings: Findings, source: Session, tables: list[Relation]) -> N
         findings.error(
             "replica_identity",
             f"these tables have no key, and a column type without equality rules out REPLICA IDENTITY FULL: {names}",
-            f"{KEY_HINT}, or use `hacluster import dump`",
+            f"{KEY_HINT}, or use `{alternative}`",
         )
     # Publishing such a table would make the application's UPDATE and DELETE statements fail.
     others = [table for table in tables if table.name not in incomparable]
@@ -61,15 +63,14 @@ def check_keys(findings: Findings, source: Session, tables: list[Relation]) -> N
         findings.error(
             "replica_identity",
             f"the key of these tables has a generated column, which is not replicated: {names}",
-            "choose another unique index with ALTER TABLE ... REPLICA IDENTITY USING INDEX, "
-            "or use `hacluster import dump`",
+            f"choose another unique index with ALTER TABLE ... REPLICA IDENTITY USING INDEX, or use `{alternative}`",
         )
 
 
-def check_triggers(findings: Findings, source: Session, tables: list[Relation]) -> None:
+def check_triggers(findings: Findings, source: Session, tables: list[Relation], alternative: str = DUMP) -> None:
     if names := abbreviate(source.column(REPLICA_TRIGGERS, [table.oid for table in tables])):
         findings.error(
             "triggers",
             f"these triggers also fire for replicated changes, so they can alter the copy: {names}",
-            "replace ENABLE ALWAYS with ENABLE and ENABLE REPLICA with DISABLE, or use `hacluster import dump`",
+            f"replace ENABLE ALWAYS with ENABLE and ENABLE REPLICA with DISABLE, or use `{alternative}`",
         )

@@ -4,22 +4,21 @@ import contextlib
 import shlex
 from collections.abc import Iterator
 
-from host_agent.process import AgentError, Json, wait_until
-
 from .catalog import Relation
-from .database import Session, SqlError, identifier, literal
+from .database import Session, identifier, literal
 from .servers import Source
 from .staging import Staging
+from .subscription import Subscription
 
 WORKER_HINT = "`hacluster import status` shows the lag and the last replication error"
 # The subscription parses values as text, so the imported defaults of the database must not apply to it.
 WORKER_SETTINGS = {"lc_monetary": "C", "array_nulls": "on", "xmloption": "content", "role": "none"}
 
 
-class Replication:
+class Replication(Subscription):
     def __init__(self, source: Source, staging: Staging) -> None:
         self.source, self.staging = source, staging
-        self.name, self.admin = staging.record.id, staging.cluster.admin
+        self.name, self.worker_hint = staging.record.id, WORKER_HINT
         self.restart_hint = f"run `hacluster import abort {shlex.quote(staging.record.database)}`, and import again"
 
     @classmethod
@@ -31,6 +30,16 @@ class Replication:
             staging.name,
         )
         return cls(Source(conninfo), staging) if conninfo else None
+
+    @property
+    def admin(self) -> Session:
+        return self.staging.cluster.admin
+
+    def connect_source(self) -> Session:
+        return self.source.connect()
+
+    def connect_target(self) -> Session:
+        return self.staging.connect()
 
     def connect_for_maintenance(self) -> Session:
         return self.source.connect_to(self.staging.record.maintenance_database)
@@ -66,31 +75,6 @@ class Replication:
         self._replace_subscription(options + (", run_as_owner = true" if self.admin.version >= 16 else ""))
         self.staging.enter_phase("replicating")
 
-    def catch_up(self, session: Session, timeout: float) -> bool:
-        """Waits until every transaction that the source has committed so far is applied."""
-        # The message changes no data. Its commit also flushes the WAL of earlier asynchronous commits.
-        position = session.value("select pg_logical_emit_message(true, 'hacluster', '')")
-        query = "select received_lsn >= %s from pg_stat_subscription where subname = %s"
-        return wait_until(lambda: bool(self.admin.value(query, position, self.name)), timeout, 0.02)
-
-    def has_worker(self) -> bool:
-        return bool(self.admin.value("select pid from pg_stat_subscription where subname = %s", self.name))
-
-    def set_enabled(self, is_enabled: bool) -> None:
-        with self.staging.connect() as target:
-            target.query(f"alter subscription {self.name} {'enable' if is_enabled else 'disable'}")
-
-    def lag(self, session: Session) -> Json:
-        rows = session.query(
-            """select greatest(pg_current_wal_lsn() - confirmed_flush_lsn, 0)::bigint,
-                greatest(pg_current_wal_lsn() - restart_lsn, 0)::bigint
-            from pg_replication_slots where slot_name = %s and restart_lsn is not null""",
-            self.name,
-        )
-        if not rows:
-            raise AgentError("the source has dropped or invalidated the replication slot", self.restart_hint)
-        return {"lag_bytes": rows[0][0], "retained_wal_bytes": rows[0][1]}
-
     def reopen_statement(self) -> str:
         return f"ALTER DATABASE {identifier(self.source.database)} ALLOW_CONNECTIONS true"
 
@@ -98,29 +82,6 @@ class Replication:
         with self.connect_for_maintenance() as session:
             session.query(self.reopen_statement())
 
-    def drop_slots(self, session: Session) -> None:
-        slots = f"from pg_replication_slots where slot_name in ('{self.name}', '{self.name}_copy')"
-
-        def try_drop() -> bool:
-            # A sender whose subscriber has crashed holds its slot until a timeout.
-            session.query(f"select pg_terminate_backend(active_pid) {slots}")
-            with contextlib.suppress(SqlError):
-                session.query(f"select pg_drop_replication_slot(slot_name) {slots} and not active")
-            return not session.value(f"select count(*) {slots}")
-
-        if not wait_until(try_drop, 30):
-            raise AgentError(f"cannot drop the replication slot {self.name} on the source")
-
-    def clean_source(self, session: Session) -> None:
-        self.drop_slots(session)
-        session.query(f"drop publication if exists {self.name}")
-
     def manual_cleanup(self) -> str:
         statements = [f"SELECT pg_drop_replication_slot('{self.name}')", f"DROP PUBLICATION {self.name}"]
         return "; ".join([self.reopen_statement()] * (self.staging.record.phase == "cutover") + statements)
-
-    def drop_subscription(self) -> None:
-        with self.staging.connect() as target:
-            for change in ("disable", "set (slot_name = none)"):
-                target.query(f"alter subscription {self.name} {change}")
-            target.query(f"drop subscription {self.name}")

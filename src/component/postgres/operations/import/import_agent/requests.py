@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import math
 import secrets
 import shlex
 from collections.abc import Iterator
@@ -11,12 +12,13 @@ from host_agent.protocol import send, serve
 
 from .assessment import Assessment, review_before_cutover
 from .capabilities import describe_host
-from .catalog import Contents, Relation, abbreviate, has_large_objects
+from .catalog import Contents, DatabaseProperties, Relation, abbreviate, has_large_objects
 from .comparison import Comparison
 from .coverage import require_replicated
 from .cutover import Cutover
 from .database import Session, SqlError
 from .replication import Replication
+from .script_load import ScriptLoad
 from .servers import Cluster, Source
 from .settings import copy_database_settings
 from .staging import Record, Staging
@@ -57,6 +59,7 @@ class Requests:
         # Every message is sent, because a rate limit could drop the message that announces a long step.
         self.progress: Progress = lambda text: send({"progress": text})
         self.assessment: Assessment | None = None
+        self.load: ScriptLoad | None = None
         self.final_warning: str | None = None
 
     def describe_host(self) -> Json:
@@ -151,6 +154,56 @@ class Requests:
             return self.final_warning
         return "the partial copy was removed, and the source is unchanged"
 
+    def check_load(self, database: str, extensions: list[str]) -> None:
+        if not DatabaseProperties.read(self.cluster.admin, database):
+            raise AgentError(f"the database {database} does not exist yet", "create it with `hacluster apply`")
+        available = self.cluster.admin.column("select name from pg_available_extensions")
+        if missing := [name for name in extensions if name not in available]:
+            hint = "add them to `extensions` in [[postgres.database]], and run `hacluster apply`"
+            raise AgentError(f"these extensions are not installed: {abbreviate(missing)}", hint)
+
+    def begin_load(self, database: str, source: str, roles: list[str]) -> None:
+        """Creates a staging database for a script. It replaces `database` in `finish_load`."""
+        self._lock()
+        for unfinished in Staging.all(self.cluster):
+            if unfinished.record.is_replacing and unfinished.record.phase == "cleanup":
+                unfinished.finish()
+            elif unfinished.record.is_replacing:
+                unfinished.drop()
+        properties = DatabaseProperties.read(self.cluster.admin, database)
+        assert properties is not None
+        existing = self.cluster.admin.column("select rolname from pg_roles")
+        record = Record(f"hacluster_import_{secrets.token_hex(4)}", database, source, [], [], is_replacing=True)
+        record.created_roles = [role for role in roles if role not in existing]
+        record.connection_limit, record.comment = properties.connection_limit, properties.comment
+        staging = Staging(self.cluster, record)
+        staging.create(properties)
+        self.load = ScriptLoad(staging)
+
+    def write_script(self, piece: str) -> None:
+        assert self.load is not None
+        self.load.write(piece)
+
+    def finish_load(self) -> Json:
+        assert self.load is not None
+        staging = self.load.staging
+        self.progress("building indexes")
+        self.load.end_input()
+        wait_until(self.load.has_finished, math.inf)
+        self.progress("collecting planner statistics")
+        with staging.connect() as target:
+            target.query("analyze")
+        with shielded():
+            staging.publish()
+            self.load = None
+            return {"warnings": self._finish(staging, None)}
+
+    def clean_up(self, _is_connected: bool) -> str | None:
+        if self.load:
+            self.load.cancel()
+            self._undo_copy(self.load.staging)
+        return self.final_warning
+
     def status(self) -> list[Json]:
         lock = "select count(*) > 0 from pg_locks where locktype = 'advisory' and objid = %s"
         is_busy = self.cluster.admin.value(lock, LOCK_KEY)
@@ -196,7 +249,7 @@ class Requests:
         with replication.source.connect() as session:
             cutover = Cutover(replication, session, self.progress)
             cutover.check()
-            tables = cutover.compare()
+            tables = cutover.comparison.compare(cutover.contents.logged_tables)
             warnings = review_before_cutover(replication.source, session, staging, cutover.contents)
             if is_check:
                 cutover.check_unreplicated_changes()
@@ -286,4 +339,4 @@ class Requests:
 
 def main(fields: Json) -> None:
     requests = Requests(fields)
-    serve(requests, lambda _: requests.final_warning)
+    serve(requests, requests.clean_up)

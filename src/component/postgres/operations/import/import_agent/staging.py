@@ -41,6 +41,8 @@ class Record:
     maintenance_database: str = ""
     schema_digest: str = ""
     phase: Phase = "copying"
+    # Whether the copy replaces a database that has data.
+    is_replacing: bool = False
 
 
 @dataclasses.dataclass
@@ -92,10 +94,12 @@ class Staging:
         self.record.phase = phase
 
     def check_destination(self) -> bool:
-        """Returns whether a database with the final name exists, and fails unless that database is empty."""
+        """Returns whether a database with the final name exists, and fails if it has data that must be kept."""
         name = self.record.database
         if not DatabaseProperties.read(self.cluster.admin, name):
             return False
+        if self.record.is_replacing:
+            return True
         with self.cluster.connect(name) as session:
             if found := find_user_object(session):
                 raise AgentError(
@@ -130,12 +134,12 @@ class Staging:
         return wait_until(lambda: not admin.value(lagging, position), timeout)
 
     def finish(self) -> list[str]:
-        """Drops the empty database that the import replaced, removes the record, and returns warnings."""
+        """Drops the database that the import replaced, removes the record, and returns warnings."""
         admin, replaced, warnings = self.cluster.admin, f"{self.record.id}_replaced", []
         if DatabaseProperties.read(admin, replaced):
             with self.cluster.connect(replaced) as session:
                 found = find_user_object(session)
-            if found:
+            if found and not self.record.is_replacing:
                 warnings.append(f"the replaced database is kept as {replaced}, because a client created {found}")
             else:
                 admin.query(f"drop database {replaced} with (force)")
