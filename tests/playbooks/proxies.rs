@@ -227,6 +227,20 @@ fn a_redis_standby_requires_two_nodes_and_persistence() {
 }
 
 #[test]
+fn a_witness_runs_only_sentinel_and_a_pair_writes_without_a_replica() {
+    const REDIS: &str = "node1/file:/etc/redis/redis.conf";
+    let text = inventory_text("")
+        .replace("\"node2\", \"node3\"]\npersistence", "\"node2\"]\npersistence")
+        .replace("[sentinel]", "[sentinel]\nhosts = ['@redis', 'node3']");
+    let pair = cluster_from(&text);
+    let has = |id: &str| pair.resources.iter().any(|resource| resource.id == id);
+    assert!(has("node3/unit:redis-sentinel.service") && has("node3/certificate:/etc/redis/redis.crt"));
+    assert!(has("node2/unit:redis-server.service") && !has("node3/unit:redis-server.service"));
+    assert_lines(&pair.file_text(REDIS), &["min-replicas-to-write 0"]);
+    assert_lines(&cluster("").file_text(REDIS), &["min-replicas-to-write 1"]);
+}
+
+#[test]
 fn a_slow_edge_proxy_is_not_reported_as_drift() {
     let test = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/edge_timeout.py");
     let arguments = ["-rn", "sh", "-c", r#"ip link set lo up && python3 -B "$0""#, test];

@@ -36,11 +36,11 @@ fn shell_snippets(cluster: &Cluster) -> Vec<String> {
 fn shellcheck_finds_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let mut texts = shell_snippets(&Cluster::lab());
-    for persistence in ["cache", "1s"] {
+    for (persistence, third) in [("cache", "'node3'"), ("1s", "'node3'"), ("cache", ""), ("1s", "")] {
+        let sentinel = "[sentinel]\nhosts = ['node1', 'node2', 'node3']";
         let text =
-            example_inventory("lab.toml").source().text.replace("[sentinel]\nenabled = false", "[sentinel]");
-        let redis =
-            format!("[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\npersistence = \"{persistence}\"");
+            example_inventory("lab.toml").source().text.replace("[sentinel]\nenabled = false", sentinel);
+        let redis = format!("[redis]\nhosts = ['node1', 'node2', {third}]\npersistence = '{persistence}'");
         let text = text.replace("[redis]\nhosts = [\"node1\"]", &redis);
         let cluster =
             Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());

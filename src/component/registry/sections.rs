@@ -86,6 +86,7 @@ pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Loss
         patroni::losses::outcomes_without,
         pgbackrest::losses::outcomes_without,
         redis::losses::outcomes_without,
+        sentinel::losses::outcomes_without,
         consul::losses::outcomes_without,
         nomad::losses::outcomes_without,
         docker::losses::outcomes_without,

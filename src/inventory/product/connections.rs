@@ -28,6 +28,7 @@ pub(crate) fn all<'h>(tables: &'h Tables, hosts: &'h [Host]) -> Vec<Connection<'
         from("haproxy", "HAProxy", "postgres").login(),
         from("haproxy", "HAProxy", "patroni"),
         from("base", "the log agent", "logs"),
+        from("sentinel", "Sentinel", "redis"),
     ];
     all.extend(["monitoring-prometheus", "logs", "traces"].map(|port| from("grafana", "Grafana", port)));
     all.extend(of_grafana(tables, hosts));
