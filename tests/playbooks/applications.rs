@@ -78,6 +78,27 @@ env.DSN = "x://u:${secret://postgres-wiki|url}@h""#;
     assert_eq!(release(&cluster(DOCKER, app))["env"]["AT"], "web@192.168.15.200:6432");
 }
 
+/// Returns the release of an application on Docker nodes, in a cluster with read pools and local endpoints.
+fn release_with_read_pools(app: &str) -> Json {
+    let text = text(DOCKER, &format!("database = 'web'\n{app}"))
+        .replace("[pgbouncer]", "[haproxy]\nlocal = true\n[pgbouncer]\nread_pools = true");
+    release(&Cluster::from_inventory(inventory::parse("cluster.toml", text.as_bytes()).unwrap()))
+}
+
+/// Returns the address, port and database of a URL.
+fn endpoint(url: &Json) -> &str {
+    url.as_str().unwrap().rsplit(['@', '?']).nth(1).unwrap()
+}
+
+#[test]
+fn only_a_pooled_application_reads_through_the_pool() {
+    let pooled = release_with_read_pools("pool = true\nmigrate = ['m']");
+    assert_eq!(endpoint(&pooled["env"]["DATABASE_READ_URL"]), "192.168.15.200:6432/web_read");
+    assert_eq!(endpoint(&pooled["migration_env"]["DATABASE_READ_URL"]), "192.168.15.101:5001/web");
+    let direct = release_with_read_pools("pool = false");
+    assert_eq!(endpoint(&direct["env"]["DATABASE_READ_URL"]), "192.168.15.101:5001/web");
+}
+
 #[test]
 fn text_and_numbers_arrive_as_written() {
     let app = r#"env = { A = "$$ $(A1) ${B} {{ .C }}\nD", V = 1.10, MODE = 0o755, N = 1_000, ON = true, OLD = "$(N)" }"#;

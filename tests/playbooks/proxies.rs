@@ -97,6 +97,40 @@ fn pgbouncer_has_the_access_rules_with_roles_expanded() {
     assert_lines(&cluster.file_text(INI), &["auth_type = hba"]);
 }
 
+fn with_read_pools(more: &str) -> String {
+    inventory_text(more).replace("[pgbouncer]", "[pgbouncer]\nread_pools = true")
+}
+
+#[test]
+fn a_read_pool_has_the_settings_and_access_rules_of_its_database() {
+    let more = rule("shop", "reports", "10.1.0.0/16", "reject")
+        + &rule("sameuser", "all", "10.2.0.0/16", "scram-sha-256")
+        + "[[postgres.user]]\nname = 'shop'\n[[postgres.user]]\nname = 'shop_read'\n"
+        + "[pgbouncer.databases.shop]\npool_size = 7\n";
+    let cluster = cluster_from(&with_read_pools(&more));
+    let ini = |os| cluster.file_text_with_facts(INI, |facts| set_os(&mut facts.identity, os));
+    assert_lines(&ini(DEBIAN_12), &["shop_read = host=127.0.0.1 port=5001 dbname=shop pool_size=7"]);
+    assert!(ini(super::DEBIAN_13).contains(" server_lifetime=60"));
+    let rules = cluster.file_text("node1/file:/etc/pgbouncer/pg_hba.conf");
+    let expected = [
+        r#"hostssl "shop","shop_read" "reports" 10.1.0.0/16 reject"#,
+        r#"hostssl "shop","shop_read" "shop" 10.2.0.0/16 scram-sha-256"#,
+    ];
+    assert_lines(&rules, &expected);
+    assert!(!rules.contains(r#""shop_read" 10.2.0.0/16"#) && !rules.contains("sameuser"), "{rules}");
+    assert!(has_warning(&with_read_pools(""), "HAC-W105"));
+}
+
+#[test]
+fn read_pools_require_haproxy_and_usable_names() {
+    let database = |name: &str| with_read_pools(&format!("[[postgres.database]]\nname = '{name}'\n"));
+    let without_haproxy = with_read_pools("").replace("[haproxy]", "[haproxy]\nhosts = ['node1']");
+    for text in [without_haproxy, database("shop_read"), database("my shop"), database(&"a".repeat(59))] {
+        let problems = inventory::parse("lab.toml", text.as_bytes()).unwrap_err();
+        assert!(problems.0.iter().any(|problem| problem.code == "HAC-E098"), "{problems}");
+    }
+}
+
 #[test]
 fn haproxy_filters_addresses_and_other_rules_cause_a_warning() {
     let everyone = rule("all", "all", "192.168.15.1/32", "reject");

@@ -116,8 +116,12 @@ pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Loss
         return vec![LossOutcome { component: "postgres", description: pair_outcome(inventory).to_owned() }];
     }
     let has_primary = has_primary_without(inventory, lost);
+    let has_read_pools = inventory.setting("pgbouncer.read_pools").is_some_and(|value| *value == true);
     let proxies = [
-        ("pgbouncer", "unusable: there is no primary"),
+        (
+            "pgbouncer",
+            if has_read_pools { "no writes: there is no primary" } else { "unusable: there is no primary" },
+        ),
         ("haproxy", "no writes: there is no primary"),
         ("pgcat", "no writes: there is no primary"),
     ];

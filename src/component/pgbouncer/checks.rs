@@ -28,6 +28,11 @@ const REPORTED_PARAMETERS: [(&str, u32); 10] = [
     ("timezone", 14),
 ];
 
+/// Returns whether each database has a second pool, which leads to the replicas.
+fn has_read_pools(inventory: &Inventory) -> bool {
+    inventory.setting("pgbouncer.read_pools").and_then(Json::as_bool) == Some(true)
+}
+
 /// Returns the users that can log in through `PgBouncer`.
 fn pooled_users(inventory: &Inventory) -> impl Iterator<Item = &PostgresUser> {
     let users = inventory.postgres.user.iter();
@@ -138,6 +143,8 @@ pub(crate) fn capacity(inventory: &Inventory) -> Vec<Problem> {
 ///
 /// Limits by user and limits by database each give an upper bound, and the lower bound applies.
 fn server_connections(inventory: &Inventory, instances: u64) -> u64 {
+    // Without a healthy replica, the read pools also connect to the primary.
+    let copies = 1 + u64::from(has_read_pools(inventory));
     let limit = |table: &str, name: &str, key: &str| {
         let limit = number(inventory, table, name, key).or_else(|| parameter(inventory, key));
         limit.filter(|limit| *limit > 0).map_or(u64::MAX, |limit| limit.saturating_mul(instances))
@@ -146,7 +153,7 @@ fn server_connections(inventory: &Inventory, instances: u64) -> u64 {
         .flat_map(|user| {
             databases_of(inventory, user).into_iter().map(move |database| (&*user.name, database))
         })
-        .map(|(user, database)| (user, database, pool_size(inventory, user, database) * instances))
+        .map(|(user, database)| (user, database, pool_size(inventory, user, database) * instances * copies))
         .collect();
     let by_user = pooled_users(inventory).map(|user| {
         let size: u64 = pools.iter().filter(|pool| pool.0 == &*user.name).map(|pool| pool.2).sum();
@@ -156,7 +163,7 @@ fn server_connections(inventory: &Inventory, instances: u64) -> u64 {
     let databases: BTreeSet<&str> = pools.iter().map(|pool| pool.1).collect();
     let by_database = databases.into_iter().map(|database| {
         let size: u64 = pools.iter().filter(|pool| pool.1 == database).map(|pool| pool.2).sum();
-        size.min(limit("databases", database, "max_db_connections"))
+        size.min(limit("databases", database, "max_db_connections").saturating_mul(copies))
     });
     by_user.sum::<u64>().min(by_database.sum())
 }
