@@ -100,6 +100,17 @@ fn only_a_pooled_application_reads_through_the_pool() {
 }
 
 #[test]
+fn a_local_database_is_reached_through_the_own_node() {
+    let pooled = release_with_read_pools("pool = true\nlocal_database = true");
+    assert_eq!(endpoint(&pooled["env"]["DATABASE_URL"]), "192.168.15.101:6432/web");
+    assert_eq!(endpoint(&pooled["env"]["DATABASE_READ_URL"]), "192.168.15.101:6432/web_read");
+    assert_eq!(pooled["services"][0]["addresses"], json!(["192.168.15.101"]));
+    let direct = release_with_read_pools("pool = false\nlocal_database = true");
+    assert_eq!(endpoint(&direct["env"]["DATABASE_URL"]), "192.168.15.101:5000/web");
+    assert!(codes(DOCKER, "database = 'web'\npool = true\nlocal_database = true").contains(&"HAC-E098"));
+}
+
+#[test]
 fn text_and_numbers_arrive_as_written() {
     let app = r#"env = { A = "$$ $(A1) ${B} {{ .C }}\nD", V = 1.10, MODE = 0o755, N = 1_000, ON = true, OLD = "$(N)" }"#;
     let env = &release(&cluster(DOCKER, app))["env"];
