@@ -97,6 +97,7 @@ mod regions;
 mod rehearsal;
 mod rejoin;
 mod releases;
+mod replica_pair;
 mod reset;
 mod restored;
 mod rolled_back;
@@ -255,6 +256,7 @@ const OTHERS: &[&[Drill]] = &[
     rejoin::DRILLS,
     releases::JSON,
     releases::UPGRADES,
+    replica_pair::DRILLS,
     reset::DRILLS,
     restore_from_s3::DRILLS,
     restored::DRILLS,
