@@ -22,6 +22,7 @@ mod escaping;
 mod etcd;
 mod exposure;
 mod firewall;
+mod grafana;
 mod hostile;
 mod cloudflare;
 mod k3s;

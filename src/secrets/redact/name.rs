@@ -16,7 +16,7 @@ const PUBLIC_KEY_SUFFIXES: &[&str] =
 /// The suffixes of names that describe a secret but do not hold one.
 const METADATA_SUFFIXES: &[&str] =
     &["_file", "_path", "_dir", "_command", "_encryption", "_ttl", "_lifetime", "_type", "_length", "_id"];
-const NOT_SECRET: &[&str] = &["initial_cluster_token"];
+const NOT_SECRET: &[&str] = &["initial_cluster_token", "oidc_token_url"];
 /// Returns whether a value with this name may be a secret.
 pub fn is_secret_name(name: &str) -> bool {
     let name = to_snake_case(name);
