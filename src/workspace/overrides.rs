@@ -28,12 +28,12 @@ pub(crate) fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
     playbooks.chain(templates).filter_map(warning).collect()
 }
 
-/// Fails if a rendered file needs another file that the user's version of a playbook no longer installs.
+/// Fails if the user's overrides drop a file that another file needs, or the authentication of an application.
 ///
 /// Only commands that roll out configuration call this, so that `status`, `switchover` and `restore` work
 /// during an outage.
 pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
-    let mut problems = missing_files(workspace);
+    let mut problems = errors(workspace);
     if !problems.is_empty() {
         problems.extend(workspace.warnings());
     }
@@ -41,9 +41,48 @@ pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Returns the errors that the user's overrides cause.
+pub(crate) fn errors(workspace: &Workspace) -> Vec<Problem> {
+    [missing_files(workspace), missing_authentication(workspace)].concat()
+}
+
+/// Returns an error for each application that the Kubernetes ingress would serve without its authentication,
+/// because the user's copy of a template omits the middleware. The edge makes this check on its nodes.
+fn missing_authentication(workspace: &Workspace) -> Vec<Problem> {
+    let inventory = &workspace.inventory;
+    if !inventory.ingress.enabled.on() || workspace.renderer.overrides().next().is_none() {
+        return Vec::new();
+    }
+    let (preview, mut problems) = (Preview::new(workspace), Vec::new());
+    for app in inventory.enabled_tables("app") {
+        let has_users = app.values["basic_auth"].as_object().is_some_and(|users| !users.is_empty());
+        let keys = [("basic_auth", has_users), ("forward_auth", app.values["forward_auth"].is_string())];
+        let name = app.text("name");
+        let id = format!("cluster/manifest:{name}");
+        let Some(resource) = workspace.resources.iter().find(|resource| *resource.id == *id) else {
+            continue;
+        };
+        for (key, _) in keys.into_iter().filter(|(_, is_set)| *is_set) {
+            let middleware = format!("app-{name}_{}@file", key.replace('_', "-"));
+            // Rendering errors are reported by `validate` and by the planner.
+            let is_omitted = |template: &&str| {
+                preview.render(resource, template).is_ok_and(|text| !text.contains(&middleware))
+            };
+            if let Some(template) = resource.kind.manage().templates().into_iter().find(is_omitted) {
+                let message = format!("the ingress would ignore `{key}`, and serve {name} to everybody");
+                let hint = format!(
+                    "update or delete your copies of the templates {template} and edge/middlewares.j2"
+                );
+                problems.push(inventory.problem("HAC-E266", &app.path_of(key), message).help(hint));
+            }
+        }
+    }
+    problems
+}
+
 /// Returns an error for each file that is missing because of an override. A file is missing if a rendered
 /// file refers to it and the built-in playbook would install it, but no step installs it on that host.
-pub(crate) fn missing_files(workspace: &Workspace) -> Vec<Problem> {
+fn missing_files(workspace: &Workspace) -> Vec<Problem> {
     let originals = original_resources(workspace);
     let dropped = dropped_files(&workspace.resources, &originals);
     if dropped.is_empty() {

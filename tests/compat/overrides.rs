@@ -130,6 +130,33 @@ fn a_copy_that_omits_the_promotion_hook_is_refused() {
 }
 
 #[test]
+fn a_copy_that_omits_the_authentication_of_an_ingress_is_refused() {
+    let tables = r#"
+[k3s]
+[metallb]
+[ingress]
+hostnames = ["wiki.example.org"]
+certificate = "self-signed"
+[[app]]
+name = "wiki"
+image = "example.org/wiki:1"
+forward_auth = "http://192.168.15.60:9091/verify"
+"#;
+    let ports = "[etcd]\nclient_port = 2479\npeer_port = 2480\nmetrics_port = 2481";
+    let inventory =
+        VALID_INVENTORY.replace("[vip]", "[vip]\ningress = \"192.168.15.100\"").replace("[etcd]", ports)
+            + tables;
+    for (template, is_refused) in
+        [("app/objects.yaml.j2", true), ("edge/middlewares.j2", true), ("base/hosts.j2", false)]
+    {
+        let project =
+            with_copies(&inventory, "9009f3a2", |path| path.strip_prefix("templates/") == Some(template));
+        let found = problems(&project, &["validate"]);
+        assert_eq!(codes(&found).contains(&"HAC-E266"), is_refused, "{template}: {found:#?}");
+    }
+}
+
+#[test]
 fn emergency_commands_ignore_the_refusal() {
     let project = with_old_patroni_playbook();
     for command in [&["status"][..], &["switchover", "--auto-approve"], &["lock", "status"]] {

@@ -14,7 +14,7 @@ use hacluster::secrets::Secrets;
 use hacluster::secrets::redact::redact_text;
 use hacluster::secrets::secret::Secret;
 
-use super::mock_server::python_with;
+use super::mock_server::{conda_program, python_with};
 use super::schemas::{rendered_objects, validate_objects};
 use super::traefik::traefik_program;
 use super::{Cluster, NOW};
@@ -38,6 +38,7 @@ ingress = "192.168.15.100"
 [ingress]
 hostnames = ["*.example.org", "example.org", "a.example.org", "*.staging.example.org", "old.example.net"]
 "#;
+const OAUTH2_PROXY_SHA256: &str = "8783036839c1f9ea9bf7225aa0c2ac33243628e574385eea63865077d99835f5";
 const ANN: &str = " p:ä$s 'w\" #{{x}} \\";
 
 /// Returns the longest password that bcrypt accepts.
@@ -108,13 +109,40 @@ fn check_requests(python: &str, kind: &str, directory: &Path, program: &str) {
     run_isolated(python, "check_requests.py", &[kind, directory.to_str().unwrap(), program]);
 }
 
-fn check_edge(proxy: &str, program: &str) {
-    let cluster = edge_with(&format!("proxy = '{proxy}'\ncertificate = 'self-signed'\nupload_timeout = 4"));
+/// Returns a directory with the edge's files of the first node.
+fn edge_files(cluster: &Cluster) -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     for name in cluster.resources.iter().filter_map(|resource| resource.id.strip_prefix(CONFIG)) {
-        fs::write(directory.path().join(name), file(&cluster, &format!("{CONFIG}{name}")).1).unwrap();
+        fs::write(directory.path().join(name), file(cluster, &format!("{CONFIG}{name}")).1).unwrap();
     }
-    check_requests("python3", proxy, directory.path(), program);
+    directory
+}
+
+fn check_edge(proxy: &str, program: &str) {
+    let cluster = edge_with(&format!("proxy = '{proxy}'\ncertificate = 'self-signed'\nupload_timeout = 4"));
+    check_requests("python3", proxy, edge_files(&cluster).path(), program);
+}
+
+/// Returns the name and the program of each proxy.
+fn proxies() -> [(&'static str, String); 2] {
+    [("traefik", traefik_program()), ("haproxy", "haproxy".to_owned())]
+}
+
+#[test]
+fn users_sign_in_through_oauth2_proxy() {
+    let oauth2_proxy = conda_program("oauth2-proxy", "7.15.1", OAUTH2_PROXY_SHA256);
+    let apps = fs::read_to_string(format!("{SCRIPTS}/sso.toml")).unwrap();
+    for (proxy, program) in proxies() {
+        let text = format!("{NODES}[docker]\nhosts = ['node1', 'node2']\n[edge]\nproxy = '{proxy}'\n{apps}");
+        let inventory = inventory::parse("cluster.toml", text.as_bytes());
+        let cluster = Cluster::from_inventory(inventory.unwrap_or_else(|problems| panic!("{problems}")));
+        let directory = edge_files(&cluster);
+        run_isolated(
+            "python3",
+            "check_sso.py",
+            &[directory.path().to_str().unwrap(), &program, &oauth2_proxy],
+        );
+    }
 }
 
 #[test]

@@ -69,7 +69,7 @@ fn further_problems(workspace: &Workspace) -> Vec<Problem> {
         workspace.undefined_secret_problems(),
         preview::template_problems(workspace),
         outputs::output_problems(workspace),
-        overrides::missing_files(workspace),
+        overrides::errors(workspace),
         version_pins::lock_problems(workspace, true),
         Build::problems(&workspace.builds),
         workspace.warnings(),

@@ -170,7 +170,16 @@ class EveryProxy(unittest.TestCase):
         expected = [("remote-groups", "a"), ("remote-groups", "b"), ("remote-user", "ann")]
         self.assertEqual(identity(received("wiki", headers=ANN | forged)), expected)
         self.assertEqual(identity(received("wiki", headers={"Cookie": "session=guest"} | forged)), [])
-        self.assertEqual(identity(received("admin", headers=ANN | {"X-Email": "forged"})), [("x-email", "a@b")])
+        listed = identity(received("admin", headers=ANN | forged | {"X-Email": "forged"}))
+        self.assertEqual(listed, [*expected, ("x-email", "a@b")])
+
+    def test_well_known_identity_headers_need_not_be_listed(self):
+        forged = dict.fromkeys(
+            ["Remote-User", "X-Auth-Request-Email", "x_auth_request_user", "X-Forwarded-User"], "forged"
+        )
+        for host in ["wiki", "admin"]:
+            headers = received(host, headers={"Cookie": "session=guest", "X-Other": "forged"} | forged)["headers"]
+            self.assertEqual([name for name, value in headers if value == "forged"], ["x-other"])
 
     def test_the_client_gets_the_refusal_of_the_authentication_server(self):
         for host in ["wiki", "admin"]:

@@ -26,8 +26,8 @@ def make_certificate(path, name, *options):
     run("openssl", "req", "-x509", *key, *subject, "-out", f"{path}.crt", *options)
 
 
-def start_edge(directory, program):
-    """Starts the proxy as edge.service does, and returns its HTTPS port."""
+def start_edge(directory, program, real_routes=()):
+    """Starts the proxy as edge.service does, and returns its HTTPS port. The caller serves `real_routes` itself."""
     run("mount", "-t", "tmpfs", "none", "/run")
     Path("/run/edge").mkdir()
     for address in ("192.168.15.101", "192.168.15.102"):
@@ -41,7 +41,8 @@ def start_edge(directory, program):
     edge.install = edge.write_durably
     settings = edge.read_settings()
     for route in settings["routes"]:
-        servers.serve(route["name"].partition("-")[2], int(route["upstreams"][0].partition(":")[2]))
+        if route["name"] not in real_routes:
+            servers.serve(route["name"].partition("-")[2], int(route["upstreams"][0].partition(":")[2]))
     edge.prepare()
     if settings["proxy"] == "haproxy":
         options = ["-dW", "-f", edge.RUNTIME / "haproxy.cfg"]
