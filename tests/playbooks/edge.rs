@@ -47,18 +47,26 @@ fn bob() -> String {
 }
 
 fn cluster_with(tables: &str) -> Cluster {
-    let apps = fs::read_to_string(format!("{SCRIPTS}/apps.toml")).unwrap();
+    cluster_of("apps.toml", tables)
+}
+
+/// Builds a cluster with `tables`, and the applications or routes of a file in `edge/`.
+fn cluster_of(name: &str, tables: &str) -> Cluster {
+    let apps = fs::read_to_string(format!("{SCRIPTS}/{name}")).unwrap();
     let inventory = inventory::parse("cluster.toml", format!("{NODES}{tables}\n{apps}").as_bytes());
     let secrets = Secrets::generate("home", NOW).unwrap();
     let secrets = secrets.set("ann", Secret::new(ANN)).set("bob", Secret::new(bob()));
     Cluster::with_secrets(inventory.unwrap_or_else(|problems| panic!("{problems}")), &secrets)
 }
 
+fn trusted_proxies() -> Vec<String> {
+    (1..=70).map(|n| format!("10.{n}.0.0/16")).chain(["127.0.0.9/32".into()]).collect()
+}
+
 /// Builds a cluster whose edge has more names and trusted proxies than fit into a line of `haproxy.cfg`.
 fn edge_with(keys: &str) -> Cluster {
     let names: Vec<String> = (1..=70).map(|n| format!("s{n}.example.net")).collect();
-    let proxies: Vec<String> =
-        (1..=70).map(|n| format!("10.{n}.0.0/16")).chain(["127.0.0.9/32".into()]).collect();
+    let proxies = trusted_proxies();
     cluster_with(&format!(
         r#"
 [docker]
@@ -129,14 +137,24 @@ fn proxies() -> [(&'static str, String); 2] {
 }
 
 #[test]
+fn the_edge_can_admit_only_its_cdn() {
+    for (proxy, program) in proxies() {
+        let keys = format!("proxy = '{proxy}'\ntrusted_proxies = {:?}", trusted_proxies());
+        let cluster = cluster_of("cdn.toml", &format!("[edge]\n{keys}\ntrusted_proxies_only = true"));
+        let step =
+            cluster.resources.iter().find(|resource| resource.step == "refuses-direct-clients").unwrap();
+        let (check, _) = step.kind.manage().guard().unwrap();
+        let directory = edge_files(&cluster);
+        run_isolated("python3", "check_cdn.py", &[directory.path().to_str().unwrap(), &program, check]);
+    }
+}
+
+#[test]
 fn users_sign_in_through_oauth2_proxy() {
     let oauth2_proxy = conda_program("oauth2-proxy", "7.15.1", OAUTH2_PROXY_SHA256);
-    let apps = fs::read_to_string(format!("{SCRIPTS}/sso.toml")).unwrap();
     for (proxy, program) in proxies() {
-        let text = format!("{NODES}[docker]\nhosts = ['node1', 'node2']\n[edge]\nproxy = '{proxy}'\n{apps}");
-        let inventory = inventory::parse("cluster.toml", text.as_bytes());
-        let cluster = Cluster::from_inventory(inventory.unwrap_or_else(|problems| panic!("{problems}")));
-        let directory = edge_files(&cluster);
+        let tables = format!("[docker]\nhosts = ['node1', 'node2']\n[edge]\nproxy = '{proxy}'");
+        let directory = edge_files(&cluster_of("sso.toml", &tables));
         run_isolated(
             "python3",
             "check_sso.py",
