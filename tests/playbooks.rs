@@ -35,6 +35,7 @@ mod pairs;
 mod patroni;
 mod pihole;
 mod pgdg;
+mod pod_logs;
 mod readers;
 mod regions;
 mod restart_policy;

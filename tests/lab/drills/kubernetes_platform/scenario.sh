@@ -175,6 +175,27 @@ scale_for_memory() {
     is_converged
 }
 
+# journal_has NODE POD MESSAGES: succeeds if the node's journal has exactly these messages of the drill from the pod.
+journal_has() {
+    [[ $(lab enter "$1" journalctl -q -o cat _SYSTEMD_UNIT=hacluster-pod-logs.service K8S_NAMESPACE=worker "K8S_POD=$2" |
+        grep '^drill-' | xargs) == "$3" ]]
+}
+
+# The cluster has no log store, so a copy of the playbook without its condition installs the program.
+pod_logs() {
+    local pod node
+    sed '/^when /d; s/"logs-pods"/"drill-pods"/' "$HERE/../../../../playbooks/logs-pods.toml" >playbooks/drill-pods.toml
+    hacluster apply --auto-approve --no-diff --target drill-pods >apply.log
+    pod=$(kube -n worker exec deployment/worker -- hostname)
+    node=$(kube -n worker get pod "$pod" -o 'jsonpath={.spec.nodeName}')
+    kube -n worker exec "$pod" -- sh -c 'echo drill-1 >/proc/1/fd/1'
+    eventually journal_has "$node" "$pod" drill-1
+    lab enter "$node" systemctl stop hacluster-pod-logs
+    kube -n worker exec "$pod" -- sh -c 'echo drill-2 >/proc/1/fd/2'
+    lab enter "$node" systemctl start hacluster-pod-logs
+    eventually journal_has "$node" "$pod" 'drill-1 drill-2'
+}
+
 (($#)) || set -- start_internet supply_cert_manager install_cluster workloads address_pool scale_up renewal \
-    internet_outage scale_down scale_for_memory announcer_lost power_cut
+    internet_outage scale_down scale_for_memory announcer_lost power_cut pod_logs
 run_phases "$@"
