@@ -18,6 +18,7 @@ mod declarations;
 mod dns;
 mod dumps;
 mod edge;
+mod encryption;
 mod escaping;
 mod etcd;
 mod exposure;

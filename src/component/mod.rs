@@ -16,6 +16,7 @@ pub(crate) mod consul;
 pub(crate) mod docker;
 pub(crate) mod dr;
 pub(crate) mod edge;
+pub(crate) mod encryption;
 pub mod etcd;
 pub(crate) mod geodns;
 pub(crate) mod haproxy;

@@ -25,6 +25,7 @@ gdnsd = { enabled = true, hosts = ["node3"] }
 route53 = { enabled = true }
 cloudflare_dns = { enabled = true }
 vip_provider = { enabled = true, token = "secret://cloudflare_dns-api_token" }
+encryption = { enabled = true, hosts = ["node3"], devices = { node3 = "/dev/sdb" }, tang = "http://192.0.2.7", thumbprint = "x5Jk0N2mAq7Zr-Vd3Lw8Ty_Bc1Hs6Ue9Gf4Po0IaKnE" }
 docker = { enabled = true }
 secrets = { external = [{ name = "outside", env = "OUTSIDE" }] }
 compose = [
@@ -246,6 +247,7 @@ const SECRET_NAMES: &[&str] = &[
     "backup_copy-secret_key",
     "data_backup-cipher",
     "data_backup-password",
+    "encryption-recovery_key",
     "traces-password",
     "logs-password",
     "consul-gossip_key",

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::component::encryption;
 use crate::facts::{Fact, Needs};
 use crate::plan::ledger::StoreRecord;
 use crate::plan::{Assessment, ObservedState};
@@ -15,10 +16,15 @@ use crate::workspace::Workspace;
 
 impl Workspace {
     /// Returns the ledger records of the stores, by node. Stores that cannot be copied as files are left out,
-    /// because their components have guards of their own.
+    /// because their components have guards of their own. The encrypted volume has none once its table is removed.
     pub(crate) fn store_records(&self) -> BTreeMap<String, BTreeSet<StoreRecord>> {
         let mut records: BTreeMap<String, BTreeSet<StoreRecord>> = BTreeMap::new();
-        for store in self.stores.iter().filter(|store| store.copy != CopyMethod::None && !store.is_standby) {
+        let is_encrypted = self.inventory.has_built_in(encryption::TABLE);
+        let is_recorded = |store: &&Store| {
+            (store.copy != CopyMethod::None && !store.is_standby)
+                || (is_encrypted && store.playbook == encryption::TABLE)
+        };
+        for store in self.stores.iter().filter(is_recorded) {
             let record = |path: &String| StoreRecord {
                 name: store.name.clone(),
                 path: path.clone(),

@@ -10,8 +10,8 @@ use crate::report::error::Failure;
 
 /// The tables that require an outside service, a download from a vendor, or nested containers.
 const OMITTED_TABLES: &str = "app backup_copy cloudflare cloudflare_dns compose consul coolify data_backup dns docker dr edge \
-    gdnsd geodns grafana ingress job k3s kamal logs manifests metallb monitoring nomad packages pgcat pihole \
-    proxmox receiver route route53 s3 tailscale traces vip_provider wireguard";
+    encryption gdnsd geodns grafana ingress job k3s kamal logs manifests metallb monitoring nomad packages pgcat \
+    pihole proxmox receiver route route53 s3 tailscale traces vip_provider wireguard";
 
 /// The keys that describe the real machines, or depend on an omitted table or on a real credential.
 const OMITTED_KEYS: [(&str, &str); 9] = [

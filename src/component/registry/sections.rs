@@ -1,8 +1,8 @@
 //! Lists the components that contribute to `status` and to `explain faults`.
 
 use crate::component::{
-    alertmanager, app, consul, docker, dr, edge, etcd, ingress, k3s, keepalived, nomad, overlay, patroni,
-    pgbackrest, postgres, redis, sentinel,
+    alertmanager, app, consul, docker, dr, edge, encryption, etcd, ingress, k3s, keepalived, nomad, overlay,
+    patroni, pgbackrest, postgres, redis, sentinel,
 };
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
@@ -76,6 +76,7 @@ pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {
         .chain(consul::losses::single_loss(inventory))
         .chain(docker::losses::single_loss(inventory))
         .chain(dr::losses::single_loss(inventory))
+        .chain(encryption::losses::single_loss(inventory))
         .collect()
 }
 
@@ -90,6 +91,7 @@ pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Loss
         consul::losses::outcomes_without,
         nomad::losses::outcomes_without,
         docker::losses::outcomes_without,
+        encryption::losses::outcomes_without,
     ]
     .iter()
     .flat_map(|outcomes| outcomes(inventory, lost))
