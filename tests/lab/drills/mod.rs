@@ -46,6 +46,7 @@ mod drift;
 mod drift_postgres;
 mod drift_table;
 mod drift_timer;
+mod encryption;
 mod faults;
 mod rolling_degraded;
 mod geodns;
@@ -201,6 +202,7 @@ const OTHERS: &[&[Drill]] = &[
     drift_table::DRILLS,
     drift_timer::DRILLS,
     drill_command::DRILLS,
+    encryption::DRILLS,
     file_rollback::DRILLS,
     geodns::DRILLS,
     growth::DRILLS,
