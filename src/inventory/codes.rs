@@ -153,7 +153,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E194", "`ssh_host` does not lead to exactly the machine that has the node's `address`."),
     (
         "HAC-E310",
-        "The overlay network would not connect all nodes, would carry hacluster's own SSH connections, or conflicts with a setting that requires a LAN.",
+        "The overlay network would not connect all nodes, would carry hacluster's own SSH connections, conflicts with a setting that requires a LAN, or has an unusable `management_subnet`.",
     ),
     ("HAC-E311", "A node's container has no Proxmox server, an invalid size or ID, or an unusable address."),
     ("HAC-E067", "A replication slot would receive no changes, or PostgreSQL or Patroni would reject it."),

@@ -20,7 +20,7 @@ use crate::inventory::product::dr::{region_slot, region_variables};
 use crate::inventory::product::edge::Route;
 use crate::inventory::product::k3s::pinned_images::image_digests;
 use crate::inventory::product::k3s::reserved_memory::reserved_memory;
-use crate::inventory::product::overlay::Overlay;
+use crate::inventory::product::overlay::{ManagementOverlay, Overlay, WIREGUARD};
 use crate::inventory::product::postgres::contents::Contents;
 use crate::inventory::product::postgres::objects::PostgresInstance;
 use crate::inventory::product::postgres::server::Server;
@@ -119,9 +119,16 @@ fn add_networking(tables: &Tables, hosts: &[Host], computed: &mut Value) {
     computed["virtual_routers"] = virtual_routers(tables, hosts);
     computed["provider_vips"] =
         hosts.iter().map(|host| (host.name.clone(), to_json(&provider_vips(tables, host)))).collect();
-    computed["overlay"] = json!(Overlay::of(tables).map(|overlay| overlay.variables(tables)));
-    if Overlay::of(tables).is_some() {
-        computed["overlay"]["sources"] = json!(sources_within(tables, hosts, tables.network.subnet));
+    computed["overlay"] = json!(Overlay::declared(tables).map(|overlay| overlay.variables(tables)));
+    let management = ManagementOverlay::of(tables);
+    if Overlay::declared(tables).is_some() {
+        let subnet = management.map_or(tables.network.subnet, |management| management.subnet);
+        computed["overlay"]["sources"] = json!(sources_within(tables, hosts, subnet));
+    }
+    if let Some(management) = management.filter(|management| management.overlay == WIREGUARD) {
+        let nodes = hosts.iter().filter(|host| host.has(WIREGUARD.name));
+        computed["overlay"]["addresses"] =
+            nodes.map(|host| (host.name.clone(), json!(management.address_of(host.address)))).collect();
     }
 }
 

@@ -13,6 +13,7 @@ use super::tables::Tables;
 use super::value::address::Cidr;
 use crate::inventory::product::app::DockerApp;
 use crate::inventory::product::dr::region_sources;
+use crate::inventory::product::overlay::ManagementOverlay;
 
 /// A port on which a service of a node listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -171,10 +172,17 @@ impl AllowedClients {
     /// Returns the networks from which this group of clients connects. The list is empty for a role, whose
     /// nodes are allowed by their individual addresses.
     pub(crate) fn networks(self, tables: &Tables) -> Vec<Cidr> {
+        let with_overlay = |listed: &[Cidr]| -> Vec<Cidr> {
+            listed
+                .iter()
+                .copied()
+                .chain(ManagementOverlay::of(tables).map(|overlay| overlay.subnet))
+                .collect()
+        };
         match self {
             Self::Role(_) => Vec::new(),
-            Self::SshUsers => tables.firewall.ssh_from.clone(),
-            Self::Operators => tables.firewall.admin_sources().to_vec(),
+            Self::SshUsers => with_overlay(&tables.firewall.ssh_from),
+            Self::Operators => with_overlay(tables.firewall.admin_sources()),
             Self::Clients => {
                 let rules = tables.postgres.hba.iter().filter(|rule| &*rule.method != "reject");
                 rules.filter_map(|rule| rule.address).chain(tables.postgres.allow.clone()).collect()

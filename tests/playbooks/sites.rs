@@ -81,3 +81,53 @@ fn the_login_server_stays_one_shell_word() {
         assert!(command.contains(" 'https://example.org/a&b'"), "{command}");
     }
 }
+
+/// Returns two nodes on a LAN with a VIP, whose firewall admits operators from one address, and `overlay`.
+fn lan_with(overlay: &str) -> Cluster {
+    let lan = r#"
+        cluster = { name = "cold" }
+        network = { subnet = "192.168.15.0/24" }
+        node = [{ name = "node1", address = "192.168.15.101" }, { name = "node2", address = "192.168.15.102" }]
+        vip = { database = "192.168.15.200" }
+        postgres = {}
+        monitoring = { hosts = ["node1"] }
+        firewall = { ssh_from = ["192.168.15.1/32"], admin_from = [] }
+    "#;
+    let parsed = inventory::parse("cluster.toml", format!("{lan}{overlay}").as_bytes());
+    Cluster::from_inventory(parsed.unwrap_or_else(|problems| panic!("{problems}")))
+}
+
+#[test]
+fn a_management_overlay_opens_only_ssh_and_the_admin_pages() {
+    for (table, interface, subnet) in
+        [("wireguard", "wg-hacluster", "10.90.0.0/24"), ("tailscale", "tailscale0", "100.64.0.0/10")]
+    {
+        let cluster = lan_with(&format!("{table}.management_subnet = '{subnet}'"));
+        let rules = cluster.file_text("node1/file:/etc/hacluster-firewall.nft");
+        let start = format!("iifname \"{interface}\" ip saddr {{ {subnet} }} tcp dport ");
+        let admitted = rules.lines().filter(|line| line.contains(subnet));
+        let mut ports: Vec<_> =
+            admitted.map(|line| line.trim().strip_prefix(&start)?.split(' ').next()).collect();
+        ports.sort_unstable();
+        assert_eq!(ports, [Some("22"), Some("9090"), Some("9093")], "{rules}");
+        assert!(cluster.resources.iter().all(|own| own.playbook != table));
+    }
+}
+
+#[test]
+fn a_management_overlay_leaves_the_cluster_on_the_lan() {
+    let cluster = lan_with("wireguard.management_subnet = '10.90.0.0/16'");
+    let interface = cluster.file_text("node2/file:/etc/wireguard/wg-hacluster.interface");
+    assert!(interface.contains("Address = 10.90.15.102/16\n"), "{interface}");
+    assert!(!cluster.file_text("node2/file:/etc/wireguard/wg-hacluster.conf").contains("[Peer]"));
+    let keepalived = "node2/file:/etc/keepalived/keepalived.conf";
+    assert_eq!(cluster.file_text(keepalived), lan_with("").file_text(keepalived));
+}
+
+/// A failed step of an earlier phase would block every service of the node.
+#[test]
+fn the_login_of_a_management_tailnet_is_in_the_last_phase() {
+    let cluster = lan_with("tailscale.management_subnet = '100.64.0.0/10'");
+    let login = cluster.resources.iter().find(|own| own.id == "node1/command:tailscale-login").unwrap();
+    assert_eq!(login.phase, Phase::Configure);
+}

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::inventory::check::access::{admitted_sources, anyone};
 use crate::inventory::check::ports::NODE_PORTS;
 use crate::inventory::ports::{ports_of_row, reach};
-use crate::inventory::product::overlay::Overlay;
+use crate::inventory::product::overlay::{ManagementOverlay, Overlay};
 use crate::inventory::product::port_map::is_loopback_only;
 use crate::inventory::{Cidr, Host, Inventory};
 use crate::report::error::{Exit, Failure};
@@ -216,8 +216,9 @@ fn text(workspace: &Workspace, rows: &[Row<'_>]) -> String {
     let mut text = format_table(&headings, &rows.iter().map(cells).collect::<Vec<_>>());
     if !workspace.inventory.firewall.enabled.on() {
         text += "\nThe firewall is off, so any machine with a route to a node can connect.\n";
-    } else if let Some(overlay) = Overlay::of(&workspace.inventory) {
-        let subnet = workspace.inventory.network.subnet;
+    } else if let Some(overlay) = Overlay::declared(&workspace.inventory) {
+        let management = ManagementOverlay::of(&workspace.inventory);
+        let subnet = management.map_or(workspace.inventory.network.subnet, |management| management.subnet);
         text += &format!("\nSources in {subnet} are admitted only on the interface {}.\n", overlay.interface);
     }
     text

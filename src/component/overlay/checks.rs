@@ -9,8 +9,10 @@ use serde_json::Value;
 use crate::base::fix::Fix;
 use crate::base::problem::Problem;
 use crate::component::postgres::checks::parameters::problem_at_key;
+use crate::inventory::check::networks::container_networks;
 use crate::inventory::product::overlay::{
-    NO_ENDPOINT, Overlay, TAILSCALE, WIREGUARD, declared_endpoint, endpoint, parse_endpoint,
+    ManagementOverlay, NO_ENDPOINT, Overlay, TAILSCALE, WIREGUARD, declared_endpoint, endpoint,
+    parse_endpoint,
 };
 use crate::inventory::{Cidr, Host, Inventory, Node, nearest};
 
@@ -41,14 +43,74 @@ pub(crate) fn ssh_through_overlay(inventory: &Inventory) -> Vec<Problem> {
         inventory.problem(CODE, &format!("{}.ssh_host", host.path), message).help(help)
     };
     let mut problems: Vec<_> = inventory.hosts().iter().filter(depends_on_overlay).map(problem).collect();
-    let firewall = &inventory.firewall;
-    let is_within = |source: &Cidr| subnet.contains(source.network()) && subnet.contains(source.broadcast());
-    if firewall.enabled.on() && firewall.ssh_from.iter().chain(&firewall.trust).all(is_within) {
+    if admits_ssh_only_from(inventory, subnet) {
         let message = "`firewall.ssh_from` admits only the overlay, which hacluster does not use for SSH";
         let help = "write for example ssh_from = [\"203.0.113.0/24\"], the network from which you connect";
         problems.push(inventory.problem(CODE, "firewall.ssh_from", message).help(help));
     }
     problems
+}
+
+fn admits_ssh_only_from(inventory: &Inventory, subnet: Cidr) -> bool {
+    let firewall = &inventory.firewall;
+    let mut sources = firewall.ssh_from.iter().chain(&firewall.trust);
+    firewall.enabled.on() && sources.all(|source| subnet.includes(*source))
+}
+
+/// Rejects the settings with which an overlay for operators would not work, or would be the only access.
+pub(crate) fn management_settings(inventory: &Inventory) -> Vec<Problem> {
+    let Some(management) = ManagementOverlay::of(inventory) else { return Vec::new() };
+    let mut problems = Vec::new();
+    if let Some((message, help)) = unusable_subnet(inventory, management) {
+        problems.push(inventory.problem(CODE, &management.overlay.management_key(), message).help(help));
+    }
+    if management.overlay == WIREGUARD && inventory.has_built_in(TAILSCALE.name) {
+        let message = "`tailscale` cannot be combined with [wireguard]";
+        problems.push(inventory.problem(CODE, TAILSCALE.name, message).help("remove one of the two tables"));
+    }
+    if let Some((name, _)) = entries(inventory, "wireguard.endpoints").next() {
+        let message = "`wireguard.endpoints` has no effect, because the nodes connect through the LAN";
+        let help = "remove `endpoints`, and set each node's endpoint on the operators' machines";
+        problems.push(inventory.problem(CODE, &format!("wireguard.endpoints.{name}"), message).help(help));
+    }
+    if admits_ssh_only_from(inventory, management.subnet) {
+        let message = "`firewall.ssh_from` admits only the overlay, so an overlay fault would lock you out";
+        let help = format!(
+            "list a network outside the overlay, such as \"{}\"; the overlay is always admitted",
+            inventory.network.subnet
+        );
+        problems.push(inventory.problem(CODE, "firewall.ssh_from", message).help(help));
+    }
+    problems
+}
+
+/// Returns the message and the hint for a management subnet that cannot hold the nodes.
+fn unusable_subnet(inventory: &Inventory, management: ManagementOverlay) -> Option<(String, &'static str)> {
+    let subnet = management.subnet;
+    let containers = container_networks(inventory).into_iter().map(|(_, name, network)| (name, network));
+    let mut networks = inventory.lans().map(|lan| ("the LAN", lan.subnet)).chain(containers);
+    if let Some((name, network)) = networks.find(|(_, other)| other.range().overlap(subnet.range()).is_some())
+    {
+        let message = format!("the management subnet {subnet} overlaps {name} {network}");
+        return Some((message, "choose a network that neither the nodes nor the operators use"));
+    }
+    if management.overlay == TAILSCALE {
+        let help = "write management_subnet = \"100.64.0.0/10\"";
+        return (!tailnet().includes(subnet))
+            .then(|| (format!("Tailscale assigns no addresses in {subnet}"), help));
+    }
+    let mut taken = BTreeSet::from([subnet.network(), subnet.broadcast()]);
+    let mut nodes = inventory.hosts().into_iter().filter(|host| host.has(WIREGUARD.name));
+    let host = nodes.find(|host| !taken.insert(management.address_of(host.address)))?;
+    let address = management.address_of(host.address);
+    let message =
+        format!("{} would get the overlay address {address}, which is reserved or taken", host.name);
+    Some((message, "choose a larger subnet; a node's overlay address ends like its LAN address"))
+}
+
+/// Returns the network from which Tailscale assigns addresses.
+fn tailnet() -> Cidr {
+    Cidr::new(Ipv4Addr::new(100, 64, 0, 0), 10)
 }
 
 /// Rejects the settings that require a LAN, or that leave a node out of the overlay.
@@ -94,7 +156,7 @@ pub(crate) fn incompatible_settings(inventory: &Inventory) -> Vec<Problem> {
 }
 
 pub(crate) fn tailscale_subnet(inventory: &Inventory) -> Vec<Problem> {
-    let (subnet, tailnet) = (inventory.network.subnet, Cidr::new(Ipv4Addr::new(100, 64, 0, 0), 10));
+    let (subnet, tailnet) = (inventory.network.subnet, tailnet());
     if Overlay::of(inventory) != Some(TAILSCALE) || tailnet.contains(subnet.network()) {
         return Vec::new();
     }
@@ -105,7 +167,7 @@ pub(crate) fn tailscale_subnet(inventory: &Inventory) -> Vec<Problem> {
 
 /// Returns the entries of a table of strings in `[wireguard]`.
 fn entries<'i>(inventory: &'i Inventory, path: &str) -> impl Iterator<Item = (&'i str, &'i str)> {
-    let table = inventory.setting(path).filter(|_| Overlay::of(inventory) == Some(WIREGUARD));
+    let table = inventory.setting(path).filter(|_| Overlay::declared(inventory) == Some(WIREGUARD));
     let entries = table.and_then(Value::as_object).into_iter().flatten();
     entries.map(|(key, value)| (key.as_str(), value.as_str().unwrap_or_default()))
 }
@@ -124,6 +186,9 @@ fn unknown_endpoint_node(inventory: &Inventory, name: &str) -> Problem {
 }
 
 pub(crate) fn wireguard_endpoints(inventory: &Inventory) -> Vec<Problem> {
+    if Overlay::of(inventory) != Some(WIREGUARD) {
+        return Vec::new();
+    }
     let is_outside = |endpoint: SocketAddr| !matches!(endpoint.ip(), IpAddr::V4(own) if inventory.network.subnet.contains(own));
     let invalid = |(name, text): (&str, &str)| {
         if !inventory.node.iter().any(|node| *node.name == *name) {
@@ -139,7 +204,7 @@ pub(crate) fn wireguard_endpoints(inventory: &Inventory) -> Vec<Problem> {
     };
     let problems: Vec<_> = entries(inventory, "wireguard.endpoints").filter_map(invalid).collect();
     let are_nodes_valid = problems.is_empty() && inventory.node.iter().all(|node| node.ssh_host.is_some());
-    if !are_nodes_valid || Overlay::of(inventory) != Some(WIREGUARD) {
+    if !are_nodes_valid {
         return problems;
     }
     let unconnected = |(index, node): (usize, &Node)| {
@@ -179,9 +244,13 @@ fn endpoint_conflict(inventory: &Inventory, node: &Node, earlier: &[Node]) -> Op
 }
 
 pub(crate) fn wireguard_clients(inventory: &Inventory) -> Vec<Problem> {
-    let subnet = inventory.network.subnet;
-    let is_free =
-        |address| subnet.contains(address) && inventory.node.iter().all(|node| node.address != address);
+    let management = ManagementOverlay::of(inventory);
+    let subnet = management.map_or(inventory.network.subnet, |management| management.subnet);
+    let nodes = inventory.hosts().into_iter().filter(|host| host.has(WIREGUARD.name));
+    let taken: Vec<Ipv4Addr> = nodes
+        .map(|host| management.map_or(host.address, |overlay| overlay.address_of(host.address)))
+        .collect();
+    let is_free = |address| subnet.contains(address) && !taken.contains(&address);
     let mut keys = BTreeSet::new();
     let invalid = |(address, key): (&str, &str)| {
         let message = if !address.parse().is_ok_and(is_free) {

@@ -60,6 +60,7 @@ const RULES: &[Rule] = &[
     sites::candidates_outside_vip_lan,
     overlay::ssh_through_overlay,
     overlay::incompatible_settings,
+    overlay::management_settings,
     overlay::tailscale_subnet,
     overlay::wireguard_endpoints,
     overlay::wireguard_clients,

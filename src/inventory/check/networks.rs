@@ -68,7 +68,7 @@ fn outside_addresses(inventory: &Inventory) -> Vec<OutsideAddress> {
 }
 
 /// Returns the key, description and range of each network of containers.
-fn container_networks(inventory: &Inventory) -> Vec<(&'static str, &'static str, Cidr)> {
+pub(crate) fn container_networks(inventory: &Inventory) -> Vec<(&'static str, &'static str, Cidr)> {
     let k3s = &inventory.k3s;
     let of_k3s = [
         ("k3s.pod_cidr", "the pod network", k3s.pod_cidr),

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::inventory::cluster::Node;
 use crate::inventory::tables::Tables;
+use crate::inventory::value::address::Cidr;
 
 /// The entry of `wireguard.endpoints` for a node that accepts no connections from other sites.
 pub(crate) const NO_ENDPOINT: &str = "none";
@@ -25,8 +26,19 @@ pub(crate) const WIREGUARD: Overlay = Overlay { name: "wireguard", interface: "w
 pub(crate) const TAILSCALE: Overlay = Overlay { name: "tailscale", interface: "tailscale0" };
 
 impl Overlay {
+    /// Returns the overlay that carries the cluster's traffic.
     pub(crate) fn of(tables: &Tables) -> Option<Self> {
+        Self::declared(tables).filter(|_| ManagementOverlay::of(tables).is_none())
+    }
+
+    /// Returns the overlay of the inventory, even if only operators use it.
+    pub(crate) fn declared(tables: &Tables) -> Option<Self> {
         [WIREGUARD, TAILSCALE].into_iter().find(|overlay| tables.has_built_in(overlay.name))
+    }
+
+    /// Returns the path of the key that reserves the overlay for operators.
+    pub(crate) fn management_key(self) -> String {
+        format!("{}.management_subnet", self.name)
     }
 
     /// Returns the template variable `computed.overlay`.
@@ -35,11 +47,34 @@ impl Overlay {
             tables.node.iter().map(|peer| (&*peer.name, json!(endpoint(tables, node, peer)))).collect()
         };
         let mut variables = json!(self);
+        variables["management_subnet"] = json!(ManagementOverlay::of(tables).map(|overlay| overlay.subnet));
         if self == WIREGUARD {
             variables["endpoints"] =
                 tables.node.iter().map(|node| (&*node.name, endpoints_from(node))).collect();
         }
         variables
+    }
+}
+
+/// An overlay through which operators reach the nodes, while the cluster stays on its LAN.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ManagementOverlay {
+    pub(crate) overlay: Overlay,
+    pub(crate) subnet: Cidr,
+}
+
+impl ManagementOverlay {
+    pub(crate) fn of(tables: &Tables) -> Option<Self> {
+        let overlay = Overlay::declared(tables)?;
+        let subnet = Cidr::parse(tables.setting(&overlay.management_key())?.as_str()?).ok()?;
+        Some(Self { overlay, subnet })
+    }
+
+    /// Returns a node's address in a `WireGuard` overlay. It ends like the node's LAN address, so it does not
+    /// change if other nodes are added or removed.
+    pub(crate) fn address_of(self, lan_address: Ipv4Addr) -> Ipv4Addr {
+        let network = u32::from(self.subnet.network());
+        Ipv4Addr::from(network | (u32::from(lan_address) & (u32::from(self.subnet.broadcast()) - network)))
     }
 }
 

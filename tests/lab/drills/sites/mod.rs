@@ -1,4 +1,4 @@
-//! Drills of overlay networks and Proxmox containers. Each scenario is the shell script with the drill's name.
+//! Drills of overlay networks and Proxmox containers. Each scenario is a shell script in this directory.
 
 use crate::command::Result;
 use crate::fixture::StartState;
@@ -19,6 +19,12 @@ const WIREGUARD: Drill = Drill {
 
 pub const DRILLS: &[Drill] = &[
     WIREGUARD,
+    Drill {
+        name: "management-overlay",
+        expected: "the VIP and replication use the LAN; an operator reaches SSH only through the overlay",
+        run: |stage| run_scenario(stage, "management"),
+        ..WIREGUARD
+    },
     Drill {
         name: "tailscale",
         expected: "a wrong auth key installs no service; a node that boots without the coordination server rejoins",
