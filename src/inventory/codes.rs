@@ -156,6 +156,11 @@ const CODES: &[(&str, &str)] = &[
         "The overlay network would not connect all nodes, would carry hacluster's own SSH connections, conflicts with a setting that requires a LAN, or has an unusable `management_subnet`.",
     ),
     ("HAC-E311", "A node's container has no Proxmox server, an invalid size or ID, or an unusable address."),
+    (
+        "HAC-E315",
+        "`s3.object_lock_days` would not always protect a restorable backup: the bucket has no backups of PostgreSQL, or the lock ends before the next full backup.",
+    ),
+    ("HAC-W315", "The object lock outlasts the retention, so expired backups cannot be deleted."),
     ("HAC-E067", "A replication slot would receive no changes, or PostgreSQL or Patroni would reject it."),
     (
         "HAC-E060",

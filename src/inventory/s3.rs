@@ -1,6 +1,7 @@
 //! The `[s3]` table.
 
 use super::table::table;
+use super::time_count::Days;
 use super::value::Switch;
 use super::value::certificates::Certificates;
 use super::value::service_names::endpoint_authority;
@@ -25,6 +26,8 @@ table! {
         access_key: SecretName = "secret://s3-access-key".into();
         /// secret access key
         secret_key: SecretName = "secret://s3-secret-key".into();
+        /// days for which the bucket's object lock protects new backups, such as 21; `plan` checks the bucket
+        object_lock_days: Option<Days>;
     }
 }
 

@@ -150,7 +150,7 @@ fn start_faulty_endpoint(stage: &Stage, program: &str, extra_args: &[&str]) -> R
 }
 
 /// Installs `SeaweedFS` in the cache on first use and returns the path of its binary.
-fn install(cache: &Path) -> Result<String> {
+pub fn install(cache: &Path) -> Result<String> {
     let dir = cache.join(format!("seaweedfs-{VERSION}")).to_string_lossy().into_owned();
     let installer = repository_root().join("tests/program").to_string_lossy().into_owned();
     TimedCommand::new(seconds(300), [&installer, &dir, "seaweedfs", VERSION, SHA256]).run()?.ok()?;

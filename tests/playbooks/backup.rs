@@ -491,3 +491,23 @@ fn the_s3_clients_trust_a_declared_ca() {
         assert_eq!(errors.collect::<Vec<_>>(), ["HAC-E175"]);
     }
 }
+
+#[test]
+fn the_nodes_that_write_to_a_locked_bucket_check_it() {
+    let check = "command:s3-object-lock";
+    for (backup, host, config) in
+        [("repository = 's3'", "node1", "pgbackrest"), ("host = 'nas'\noffsite = 'daily'", "nas", "offsite")]
+    {
+        let cluster = lab_with_backup(&format!("[backup]\n{backup}\n\n[s3]\nobject_lock_days = 21\n"));
+        let Kind::Command(command) = cluster.resolved_kind(&format!("{host}/{check}"), |_| ()) else {
+            panic!()
+        };
+        let start = format!("/etc/pgbackrest/check-object-lock /etc/pgbackrest/{config}.conf ");
+        assert!(command.run.starts_with(&start) && command.run.ends_with(" 21 || exit 1"), "{}", command.run);
+        assert_eq!(has_resource(&cluster, &format!("node2/{check}")), host == "node1");
+        assert!(cluster.file_text(&format!("{host}/{CONF}")).contains("\nrepo1-bundle=y\n"));
+    }
+    let unlocked = lab_with_backup("[backup]\nrepository = 's3'\n\n[s3]\n");
+    assert!(!has_resource(&unlocked, &format!("node1/{check}")));
+    assert!(!unlocked.file_text(&format!("node1/{CONF}")).contains("bundle"));
+}

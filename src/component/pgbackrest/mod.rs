@@ -12,6 +12,7 @@ mod drill;
 mod info;
 mod instance;
 pub(crate) mod losses;
+pub(crate) mod object_lock;
 pub(crate) mod operations;
 mod ranges;
 mod recovery_plan;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::object_lock;
 use crate::base::problem::Problem;
 use crate::facts::{Fact, Facts};
 use crate::inventory::product::postgres::Packages;
@@ -13,6 +14,9 @@ const PACKAGED_VERSIONS: [(&str, &str); 3] =
 
 /// The first version that supports all SFTP options in `pgbackrest.conf`.
 const SFTP_SINCE: [u32; 2] = [2, 48];
+
+/// The first version with `repo-target-time`, which reads the earlier versions in a bucket.
+const TARGET_TIME_SINCE: [u32; 2] = [2, 54];
 
 /// The repository type, and the version of pgBackRest that each reachable host runs or will install.
 #[derive(Debug)]
@@ -50,12 +54,21 @@ impl<'a> BackupVersions<'a> {
         if self.repository != "sftp" || self.inventory.postgres.packages == Packages::Pgdg {
             return None;
         }
-        let old =
-            self.describe(|version| version.split('.').map_while(|n| n.parse::<u32>().ok()).lt(SFTP_SINCE));
+        let old = self.older_than(SFTP_SINCE);
         (!old.is_empty()).then(|| {
             let message = format!("an SFTP repository requires pgBackRest 2.48, but the version is {old}");
             let help = "set repository = \"tls\" or \"s3\", or packages = \"pgdg\" in [postgres]";
             self.inventory.problem("HAC-E056", "backup.repository", message).help(help)
+        })
+    }
+
+    /// Rejects an object lock if a node's pgBackRest could not restore the locked versions.
+    pub(crate) fn unsupported_object_lock(&self) -> Option<Problem> {
+        let old = self.older_than(TARGET_TIME_SINCE);
+        (object_lock::locked_days(self.inventory).is_some() && !old.is_empty()).then(|| {
+            let message = format!("restoring locked backups requires pgBackRest 2.54, but the version is {old}");
+            let help = "write packages = \"pgdg\" in [postgres]; if `pgbackrest` is installed, apply without this key and upgrade that package first";
+            self.inventory.problem("HAC-E056", object_lock::KEY, message).help(help)
         })
     }
 
@@ -72,6 +85,10 @@ impl<'a> BackupVersions<'a> {
                 self.describe(|_| true)
             )
         })
+    }
+
+    fn older_than(&self, first: [u32; 2]) -> String {
+        self.describe(|version| version.split('.').map_while(|n| n.parse::<u32>().ok()).lt(first))
     }
 
     /// Lists the selected versions with their hosts, as in `2.45 on node1, node2 and 2.55.1 on nas`.

@@ -17,6 +17,7 @@ use crate::component::kamal::checks as kamal;
 use crate::component::metallb::checks as metallb;
 use crate::component::overlay::checks as overlay;
 use crate::component::patroni::checks as patroni;
+use crate::component::pgbackrest::object_lock;
 use crate::component::pgbouncer::checks as pgbouncer;
 use crate::component::postgres::checks as postgres;
 use crate::component::proxmox::checks as proxmox;
@@ -68,6 +69,7 @@ const RULES: &[Rule] = &[
     proxmox::containers,
     failure_domains::lost_quorums,
     failure_domains::only_backup,
+    object_lock::lock_period,
     failure_domains::missing_sites,
     external_secrets::names,
     external_secrets::sources,

@@ -1,6 +1,9 @@
 //! Schedules as systemd calendar events.
 
+use std::iter::successors;
 use std::ops::RangeInclusive;
+
+use jiff::civil::{Date, date};
 
 use super::characters::quoted;
 use super::choice::parse_duration;
@@ -11,6 +14,9 @@ use super::time_zone::time_zones;
 /// The shorthands from systemd.time(7), "Calendar events".
 const SHORTHANDS: [&str; 9] =
     ["minutely", "hourly", "daily", "weekly", "monthly", "quarterly", "semiannually", "yearly", "annually"];
+
+/// The longest interval of each shorthand, in days.
+const SHORTHAND_DAYS: [u32; 9] = [1, 1, 1, 7, 31, 92, 184, 366, 366];
 
 /// The year of this release. A date in an earlier year can never trigger.
 const THIS_YEAR: u32 = 2026;
@@ -231,9 +237,85 @@ fn check_field(text: &str, what: &str, range: &RangeInclusive<u32>) -> Result<()
     })
 }
 
+/// Returns the largest number of days between two triggers of a valid calendar event, which is at least 1.
+/// Returns `None` for an event that is limited to certain years.
+pub(crate) fn longest_gap_days(event: &str) -> Option<u32> {
+    let words = event.split_ascii_whitespace().filter(|word| !word.contains(':') && !is_time_zone(word));
+    let (names, dates): (Vec<&str>, Vec<&str>) =
+        words.partition(|word| word.starts_with(|c: char| c.is_ascii_alphabetic()));
+    let weekdays = names.first().copied().unwrap_or("Mon..Sun");
+    if let Some(at) = SHORTHANDS.iter().position(|name| name.eq_ignore_ascii_case(weekdays)) {
+        return Some(SHORTHAND_DAYS[at]);
+    }
+    let pattern = dates.first().copied().unwrap_or("*-*");
+    let (front, days) = pattern.rsplit_once(['-', '~'])?;
+    let (year, months) = front.split_once('-').unwrap_or(("*", front));
+    let is_from_end = pattern.contains('~');
+    let triggers = |day: Date| {
+        let number = if is_from_end { day.days_in_month() - day.day() + 1 } else { day.day() };
+        year == "*"
+            && has_value(days, number, is_from_end)
+            && has_value(months, day.month(), false)
+            && has_weekday(weekdays, day.weekday().to_monday_one_offset())
+    };
+    // Dates fall on the same weekdays again after 28 years.
+    let all = (0..29 * 366_u32).zip(successors(Some(date(2028, 1, 1)), |day| day.tomorrow().ok()));
+    let triggered: Vec<u32> = all.filter(|(_, day)| triggers(*day)).map(|(index, _)| index).collect();
+    triggered.windows(2).map(|pair| pair[1] - pair[0]).max()
+}
+
+/// Returns true if a list such as `Mon,Wed..Fri` includes `weekday`, which is 1 for Monday.
+fn has_weekday(list: &str, weekday: i8) -> bool {
+    let number = |day: &str| {
+        let is_named = |name: &str| day.get(..3).is_some_and(|start| name[..3].eq_ignore_ascii_case(start));
+        (1..=7_i8).zip(DAYS.into_iter().cycle().skip(1)).find_map(|(at, name)| is_named(name).then_some(at))
+    };
+    list.split(',').any(|part| {
+        let (from, to) = part.split_once("..").or_else(|| part.split_once('-')).unwrap_or((part, part));
+        (number(from)..=number(to)).contains(&Some(weekday))
+    })
+}
+
+/// Returns true if a field of a date, such as `1,15` or `1..20/5`, includes `value`.
+fn has_value(field: &str, value: i8, is_from_end: bool) -> bool {
+    let number = |text: &str| text.parse::<i8>().unwrap_or(1).max(1);
+    let includes = |part: &str| {
+        let (span, step) = part.split_once('/').unwrap_or((part, ""));
+        let (first, last) = match span.split_once("..") {
+            Some((first, last)) => (number(first), number(last)),
+            None if step.is_empty() => (number(span), number(span)),
+            None if is_from_end => (1, number(span)),
+            None => (number(span), 31),
+        };
+        let start = if is_from_end { last } else { first };
+        (first..=last).contains(&value) && (value - start) % number(step) == 0
+    };
+    field == "*" || field.split(',').any(includes)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn finds_the_longest_gap_of_an_event() {
+        for (event, days) in [
+            ("Sun 02:00 UTC", 7),
+            ("Mon..Sat 02:00 Europe/Berlin", 2),
+            ("wednesday,Fri-Sun", 3),
+            ("*:0/15", 1),
+            ("monthly", 31),
+            ("*-*-01,15 02:00", 17),
+            ("*-*-31", 61),
+            ("*-1/3-01", 92),
+            ("Sat *-*-1..7 18:00", 35),
+            ("Mon *-*~07/1", 35),
+            ("12-24", 366),
+        ] {
+            assert_eq!(longest_gap_days(event), Some(days), "{event}");
+        }
+        assert_eq!(longest_gap_days("2027-*-01"), None);
+    }
 
     /// The cases match `systemd-analyze calendar` of systemd 252, except that systemd also accepts dates
     /// that never trigger, such as 30 February.

@@ -80,6 +80,7 @@ mod pitr;
 mod ports;
 mod monitoring;
 mod mount_point;
+mod object_lock;
 mod offsite;
 mod outputs;
 mod power;
@@ -237,6 +238,7 @@ const OTHERS: &[&[Drill]] = &[
     mount_point::DRILLS,
     node_outage::DRILLS,
     public_address::DRILLS,
+    object_lock::DRILLS,
     offsite::DRILLS,
     outputs::DRILLS,
     partition::DRILLS,

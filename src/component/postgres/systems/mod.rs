@@ -36,11 +36,12 @@ impl<'a> SystemCompatibility<'a> {
         } else {
             self.missing_packages()
         };
-        let sftp = self.backup_versions().unsupported_sftp();
+        let versions = self.backup_versions();
+        let backup = versions.unsupported_sftp().into_iter().chain(versions.unsupported_object_lock());
         let nodes = memory::tuned_nodes(self.inventory, self.hosts, self.facts);
         let oversized =
             nodes.iter().filter_map(|(host, node)| memory::oversized_setting(self.inventory, host, node));
-        packages.into_iter().chain(self.unsupported_quorum_mode()).chain(sftp).chain(oversized).collect()
+        packages.into_iter().chain(self.unsupported_quorum_mode()).chain(backup).chain(oversized).collect()
     }
 
     fn backup_versions(&self) -> BackupVersions<'a> {
