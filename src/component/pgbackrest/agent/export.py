@@ -169,8 +169,17 @@ class MaskedExport:
             statements.write(sql.encode())
             statements.seek(0)
             program = [self.instance.program(command[0]), *command[1:]]
-            streams: Json = {"stdin": statements, "stdout": subprocess.PIPE, "stderr": errors, "bufsize": 0}
-            child = stack.enter_context(subprocess.Popen(program, user="postgres", env=environment, cwd="/", **streams))
+            child = subprocess.Popen(
+                program,
+                bufsize=0,
+                stdin=statements,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                user="postgres",
+                env=environment,
+                cwd="/",
+            )
+            stack.enter_context(child)
             stack.callback(child.kill)
             assert child.stdout is not None
             while True:

@@ -89,7 +89,7 @@ class Link:
 
     def read_definitions(self) -> dict[str, str]:
         """Returns hashes of the publisher's objects whose changes are not replicated."""
-        hashes = dict(self.publisher.admin.query(SERVER_DEFINITIONS))
+        hashes: dict[str, str] = dict(self.publisher.admin.query(SERVER_DEFINITIONS))
         for link in self.databases:
             versions = link.source.query(SCHEMA_VERSIONS, [], link.name)
             hashes |= {f"{name} in {link.database}": str(version) for name, version in versions}

@@ -126,7 +126,7 @@ class Switch:
         self.link.require_unchanged(self.definitions)
         for database in self.link.databases:
             copy_sequences(database.source, targets[database.database], database.contents.sequences)
-        copied = dict(self.spare.admin.query(PASSWORDS))
+        copied: dict[str, str | None] = dict(self.spare.admin.query(PASSWORDS))
         for role, verifier in admin.query(PASSWORDS):
             if copied.get(role, verifier) != verifier:
                 password = literal(verifier) if verifier else "null"
