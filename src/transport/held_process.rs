@@ -1,5 +1,7 @@
 //! Long-running processes on a host, such as the lock holder, that exchange lines with hacluster.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::sync::mpsc::{self, Receiver, Sender, UnboundedReceiver, UnboundedSender};
@@ -33,6 +35,7 @@ pub struct HeldProcess {
     lines: Receiver<String>,
     input: UnboundedSender<Vec<u8>>,
     pump: JoinHandle<HeldProcessResult>,
+    received_bytes: Arc<AtomicUsize>,
 }
 
 /// The channel ends through which a transport's background task exchanges data with a
@@ -57,9 +60,10 @@ impl HeldProcess {
     {
         let (input_sender, input_receiver) = mpsc::unbounded_channel();
         let (line_sender, lines) = mpsc::channel(MAX_QUEUED_LINES);
+        let received_bytes = Arc::new(AtomicUsize::new(0));
         let sink = LineSink {
             lines: LineSplitter::default(),
-            received_bytes: 0,
+            received_bytes: Arc::clone(&received_bytes),
             sender: line_sender,
             stderr: Vec::new(),
         };
@@ -68,7 +72,7 @@ impl HeldProcess {
             input: input_receiver,
             script_sender: input_sender.clone(),
         }));
-        let mut held = Self { node: node.to_owned(), lines, input: input_sender, pump };
+        let mut held = Self { node: node.to_owned(), lines, input: input_sender, pump, received_bytes };
         match timeout(limit, held.wait_until_ready()).await {
             Ok(true) => Ok(held),
             Ok(false) => Err(held.into_start_error().await),
@@ -113,6 +117,11 @@ impl HeldProcess {
         self.lines.recv().await
     }
 
+    /// Starts counting the output toward its limit from zero, for a process that responds to many requests.
+    pub fn reset_output_count(&self) {
+        self.received_bytes.store(0, Ordering::Relaxed);
+    }
+
     /// Sends one line to the process without waiting for delivery.
     pub fn send_line(&mut self, text: &str) -> Result<(), TransportError> {
         self.send(format!("{text}\n").into_bytes())
@@ -145,7 +154,7 @@ impl HeldProcess {
     /// Closes standard input and waits up to 10 s for the process to exit. The result contains
     /// standard error and any unread lines of standard output.
     pub async fn close(self) -> Result<Output, TransportError> {
-        let Self { node, mut lines, input: beats, pump } = self;
+        let Self { node, mut lines, input: beats, pump, .. } = self;
         drop(beats);
         let mut output = match timeout(CLOSE_TIMEOUT, pump).await {
             Ok(Ok(ended)) => ended?,
@@ -166,8 +175,8 @@ impl HeldProcess {
 /// A sink that forwards each line of standard output to a channel as it arrives.
 pub(super) struct LineSink {
     lines: LineSplitter,
-    /// The total number of bytes received on standard output.
-    received_bytes: usize,
+    /// The number of bytes received on standard output since the last reset.
+    received_bytes: Arc<AtomicUsize>,
     sender: Sender<String>,
     stderr: Vec<u8>,
 }
@@ -182,8 +191,7 @@ impl LineSink {
 
 impl OutputSink for LineSink {
     fn stdout(&mut self, bytes: &[u8]) -> Result<(), OutputOverflow> {
-        self.received_bytes += bytes.len();
-        if self.received_bytes > OUTPUT_LIMIT {
+        if self.received_bytes.fetch_add(bytes.len(), Ordering::Relaxed) + bytes.len() > OUTPUT_LIMIT {
             return Err(OutputOverflow { stream: "standard output", limit: OUTPUT_LIMIT });
         }
         let mut is_full = false;
@@ -213,7 +221,7 @@ mod tests {
         (
             LineSink {
                 lines: LineSplitter::default(),
-                received_bytes: received,
+                received_bytes: Arc::new(received.into()),
                 sender: line_sender,
                 stderr: Vec::new(),
             },

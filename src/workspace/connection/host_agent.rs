@@ -63,6 +63,7 @@ impl HostAgent {
         progress: &dyn EventSink,
     ) -> Result<T, Failure> {
         fields["request"] = method.into();
+        self.process.iter().for_each(HeldProcess::reset_output_count);
         self.send(&fields);
         while let Some(mut message) = self.receive().await {
             if let Some(what) = message["progress"].as_str() {

@@ -1,4 +1,5 @@
 -- Every personal value contains PLANTED, in some letter case.
+-- The filler makes the copy larger than the 8 MiB that one command may print.
 create extension postgres_fdw;
 create server elsewhere foreign data wrapper postgres_fdw options (host 'elsewhere.invalid');
 create user mapping for shop server elsewhere options (password 'PLANTED');

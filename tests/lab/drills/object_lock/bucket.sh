@@ -10,6 +10,7 @@ create_server_files() {
     "${new[@]}" -subj /CN=authority -keyout vault/ca.key -out vault/ca.crt
     "${new[@]}" -subj /CN=vault -keyout vault/tls.key -out vault/tls.crt -CA vault/ca.crt -CAkey vault/ca.key \
         -addext "subjectAltName=IP:$ADDRESS" -addext basicConstraints=CA:FALSE
+    cat vault/tls.{crt,key} >vault/tls.pem
     printf '{"identities": [{"name": "node", "credentials": [{"accessKey": "%s", "secretKey": "%s"}], "actions": ["Admin"]}]}' \
         $ACCESS_KEY $SECRET_KEY >vault/login.json
 } 2>/dev/null
@@ -19,14 +20,16 @@ start_server() {
     local vault=$PWD/vault
     [[ -e vault/login.json ]] || create_server_files
     unshare --mount "$(dirname "${BASH_SOURCE[0]}")/../../private_tmp.sh" "$vault" "${WEED:?the path of weed}" server -s3 \
-        -ip="$ADDRESS" -dir="$vault/data" -s3.port=8333 -s3.cert.file="$vault/tls.crt" -s3.key.file="$vault/tls.key" \
+        -ip="$ADDRESS" -dir="$vault/data" -s3.port=8335 \
         -s3.config="$vault/login.json" -master.volumeSizeLimitMB=256 -volume.max=64 -volume.preStopSeconds=0 &>>vault/log &
     server=$!
+    ENDPOINT=$ENDPOINT BACKEND=$ADDRESS:8335 haproxy -db -f "$(dirname "${BASH_SOURCE[0]}")/haproxy.cfg" &>>vault/log &
+    proxy=$!
     trap stop_server EXIT
 }
 
 stop_server() {
-    kill -CONT "$server" && kill "$server"
+    kill -CONT "$server" && kill "$server" "$proxy"
     timeout 30 tail --pid="$server" -f /dev/null || kill -KILL "$server"
 }
 

@@ -1,5 +1,6 @@
 """Makes the spare data directory on the primary: a physical copy, recovered to a known LSN and upgraded in place."""
 
+import re
 from pathlib import Path
 
 from psycopg2.extensions import make_dsn
@@ -76,6 +77,8 @@ def recover(copy: Server, end: str, conninfo: str) -> None:
     # pg_upgrade starts the copy too, so these settings must be in its files.
     passive = PASSIVE_SETTINGS | {"max_logical_replication_workers": "0"}
     copy.write("postgresql.auto.conf", "".join(f"{name} = '{value}'\n" for name, value in passive.items()))
+    # Patroni writes empty recovery targets, which PostgreSQL counts as a second target.
+    copy.write("postgresql.conf", re.sub(r"(?m)^recovery_target.*\n", "", copy.read("postgresql.conf")))
     copy.write("standby.signal", "")
     target = {"recovery_target_lsn": end, "recovery_target_inclusive": "off", "recovery_target_action": "promote"}
     source = {"primary_conninfo": conninfo, "primary_slot_name": COPY_SLOT, "recovery_target_timeline": "current"}

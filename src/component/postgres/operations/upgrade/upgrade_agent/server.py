@@ -95,4 +95,4 @@ class Server(Cluster):
 
 def spare_log() -> str:
     execute(["journalctl", "--sync"])
-    return execute(["journalctl", "-q", "-o", "cat", "-n", "8", "-u", UNIT]).stdout.strip()
+    return execute(["journalctl", "-q", "-o", "cat", "-n", "8", f"_SYSTEMD_UNIT={UNIT}.service"]).stdout.strip()
