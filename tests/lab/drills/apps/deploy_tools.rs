@@ -110,7 +110,7 @@ pub(super) fn check_restore_from_dump(stage: &mut Stage) -> Result {
     let key = read(&stage.workdir.path(super::operations::DUMPS_KEY))?;
     let download = format!(
         "echo '{key}' >/run/key; rclone --ca-cert /etc/hacluster-s3-ca.crt --config /etc/dump-databases.conf \
-        cat --include 'compose-wiki.*' offsite:backups/inlock/dumps/node2 | age -d -i /run/key >/root/wiki.tar.gz"
+        cat --include 'compose-wiki.*' offsite:backups/shop/dumps/node2 | age -d -i /run/key >/root/wiki.tar.gz"
     );
     stage.lab.sh("node2", &download)?;
     stage.lab.sh(

@@ -12,12 +12,12 @@ use crate::test_certificate::TestCertificate;
 /// A route to a plain HTTP server on the NAS.
 const ROUTE: &str = r#"[[route]]
 name = "files"
-names = ["inlock.example"]
+names = ["shop.example.org"]
 path = "/files"
 upstreams = ["192.168.15.50:8000"]
 health = "/files/"
 rate_limit = 2
-cors_origins = ["https://www.inlock.example"]
+cors_origins = ["https://www.example.org"]
 sticky = true
 
 [[app]]
@@ -82,7 +82,7 @@ pub(super) fn check_routes_and_options(stage: &mut Stage, site: &Site) -> Result
     })?;
     let headers = |path| {
         Ok::<_, String>(
-            site.curl(stage, path, &["-i", "-H", "Origin: https://www.inlock.example"])?.ok()?.stdout,
+            site.curl(stage, path, &["-i", "-H", "Origin: https://www.example.org"])?.ok()?.stdout,
         )
     };
     let responses = (headers("/")? + &headers("/files/")?).to_lowercase();

@@ -13,11 +13,11 @@ const THREE_NODES: Site = Site {
     file: "inventories/three-nodes.toml",
     network: "192.168.30",
     node_names: NODES,
-    owner: "moltbook",
+    owner: "deploy",
     repositories: "api",
-    host_name: "api.moltbook.example",
+    host_name: "api.example.org",
     prefix: "",
-    database: "moltbook",
+    database: "forum",
 };
 
 fn prepare(stage: &mut Stage) -> Result {
@@ -81,7 +81,7 @@ pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     trust(stage, &stage.lab.sh("node1", "cat /etc/hacluster/pki/ca.crt")?)?;
     site.wait_for_page(stage, "/", "1.0")?;
     check_first_apply(stage, site)?;
-    let headers = site.curl(stage, "/", &["-i", "-H", "Origin: https://www.moltbook.example"])?.ok()?.stdout;
+    let headers = site.curl(stage, "/", &["-i", "-H", "Origin: https://www.example.org"])?.ok()?.stdout;
     let headers = headers.to_lowercase();
     ensure!(headers.contains("strict-transport-security") && headers.contains("allow-origin"), "{headers}");
     operations::wait_for_series(stage, "traefik_service_requests_total")?;

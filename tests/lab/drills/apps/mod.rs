@@ -1,12 +1,13 @@
 //! Drills that take the example inventories from an HTTPS request to the database.
 //!
-//! `site` adapts an example to the lab, `releases` checks good and bad releases under load, `faults` cuts the
-//! power of nodes, `edge` checks routes and certificates, `deploy_tools` checks Coolify and Kamal,
+//! `example` and `site` adapt an example to the lab, `releases` checks good and bad releases under load, `faults`
+//! cuts the power of nodes, `edge` checks routes and certificates, `deploy_tools` checks Coolify and Kamal,
 //! `operations` covers backups and monitoring, `kubernetes` has the drill of the example with K3s, and
 //! `upgrade` that of a cluster from an earlier release.
 
 mod deploy_tools;
 mod edge;
+mod example;
 mod faults;
 mod kubernetes;
 mod operations;
@@ -75,9 +76,9 @@ const TWO_SERVERS: Site = Site {
     file: "inventories/two-servers.toml",
     network: "192.168.20",
     node_names: ["server1", "server2", "witness"],
-    owner: "inlock",
+    owner: "deploy",
     repositories: "web",
-    host_name: "inlock.example",
+    host_name: "shop.example.org",
     prefix: "",
     database: "app",
 };
@@ -86,9 +87,9 @@ const APP_PLATFORM: Site = Site {
     file: "inventories/app-platform.toml",
     network: "10.0.0",
     node_names: ["node1", "node2", "node3"],
-    owner: "platform",
+    owner: "deploy",
     repositories: "frontend backend",
-    host_name: "platform.example",
+    host_name: "platform.example.org",
     prefix: "/api",
     database: "platform",
 };

@@ -10,8 +10,6 @@ use crate::stage::Stage;
 
 /// The private key of the dumps, in the operator's directory.
 pub(super) const DUMPS_KEY: &str = "dumps.key";
-/// The examples' tables that have drills of their own, because their programs must be compiled.
-const TELEMETRY: [&str; 3] = ["[grafana]", "[logs]", "[traces]"];
 
 /// Starts the example's bucket, and supplies the packages, keys and secrets of its backups and monitoring.
 pub(super) fn prepare(stage: &mut Stage) -> Result<S3Server> {
@@ -22,8 +20,7 @@ pub(super) fn prepare(stage: &mut Stage) -> Result<S3Server> {
     let recipient = key.split_whitespace().find(|word| word.starts_with("age1")).ok_or("no public key")?;
     let text = read(&stage.workdir.path("cluster.toml"))?;
     let example = text.split('"').find(|word| word.starts_with("age1")).ok_or("the example has no dumps")?;
-    let tables = text.split("\n\n").filter(|table| !table.lines().any(|line| TELEMETRY.contains(&line)));
-    let text = tables.collect::<Vec<_>>().join("\n\n").replace(example, recipient);
+    let text = text.replace(example, recipient);
     stage.workdir.write("cluster.toml", &text.replace("[s3]\n", "[s3]\nenabled  = false\n"))?;
     let server = S3Server::start(stage)?;
     S3Server::create_bucket(stage, "backups")?;

@@ -25,7 +25,7 @@ pub struct Site {
     /// The first three octets of the nodes' addresses, which end in 11, 12 and 13.
     pub network: &'static str,
     pub node_names: [&'static str; 3],
-    /// The owner of the images at ghcr.io.
+    /// The user name at the registry, and the owner of any images at ghcr.io.
     pub owner: &'static str,
     pub repositories: &'static str,
     pub host_name: &'static str,
@@ -60,6 +60,9 @@ impl Site {
         private_registry::start(stage)?;
         self.push_images(stage)?;
         let mut text = read(&repository_root().join(self.file))?;
+        if self.file.starts_with("inventories/") {
+            text = super::example::reduce(&text).replace("registry.example.org", private_registry::HOST);
+        }
         for (index, (name, node)) in self.node_names.iter().zip(NODES).enumerate() {
             let own = format!("\"{}.1{}\"", self.network, index + 1);
             text = text.replace(&own, &format!("\"{}\"", address(node))).replace(name, node);

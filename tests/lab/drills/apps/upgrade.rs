@@ -9,7 +9,12 @@ use crate::operator_dir::read;
 use crate::private_registry::HOST;
 use crate::stage::Stage;
 
-const SITE: Site = Site { file: "tests/compat/9009f3a2/inventories/two-servers.toml", ..TWO_SERVERS };
+const SITE: Site = Site {
+    file: "tests/compat/9009f3a2/inventories/two-servers.toml",
+    owner: "inlock",
+    host_name: "inlock.example",
+    ..TWO_SERVERS
+};
 
 /// The files that the upgrade must leave as the earlier release wrote or read them.
 const KEPT_FILES: [&str; 2] = ["cluster.toml", "cluster.lock"];

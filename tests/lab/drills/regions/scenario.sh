@@ -44,7 +44,7 @@ expect_roles() {
 # Each region gets its own part of the lab's subnet, so that no rule for a LAN admits the other region.
 write_inventories() {
     for region in eu us; do
-        sed -E 's|^allow .*|allow = ["192.168.15.1/32"]|
+        sed -E 's|^allow .*|allow = ["192.168.15.1/32"]|; /^tuning /d
             s|10.1.0.0/24|192.168.15.96/28|; s|10.1.0.1"|192.168.15.97"|; s|10.1.0.1([123])|192.168.15.10\1|g; s|10.1.0.200|192.168.15.110|
             s|10.2.0.0/24|192.168.15.128/28|; s|10.2.0.1"|192.168.15.142"|; s|10.2.0.200|192.168.15.140|
             s|10.2.0.11|192.168.15.129|; s|10.2.0.12|192.168.15.130|; s|10.2.0.13|192.168.15.131|

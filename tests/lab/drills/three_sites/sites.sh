@@ -19,7 +19,9 @@ serves() { lab sh "${apps[$1]}" "curl -qsf -m 10 http://\$(hostname -I | grep -o
 
 prepare() {
     printf '%s\n' 'registry_username = "lab"' 'registry_password = "secret://registry"' 'migrate = ["bin/migrate"]' >>cluster.toml
-    sed -i 's|ghcr.io/example/proposals|192.168.15.50:5000/web|; s|10.0.0.0/16|192.168.15.0/24|' cluster.toml
+    # The drill installs neither PgBouncer nor tuning.
+    sed -i -E '/^(tuning|pool|local_database) /d' cluster.toml
+    sed -i 's|registry.example.org/proposals|192.168.15.50:5000/web|; s|10.0.0.0/16|192.168.15.0/24|' cluster.toml
     hacluster secrets init
     "$here/../../apps/supply_images.sh"
     lab latency 30 node1,node4 node2,node5 node3,witness
