@@ -30,7 +30,7 @@ start_server() {
 
 stop_server() {
     kill -CONT "$server" && kill "$server" "$proxy"
-    timeout 30 tail --pid="$server" -f /dev/null || kill -KILL "$server"
+    timeout 30 tail --pid="$server" -f /dev/null || kill -KILL "$server" 2>/dev/null || :
 }
 
 # s3 METHOD PATH [BODY [OPTION...]]: older versions of curl sign a query as it is written, so write it sorted.
