@@ -165,9 +165,18 @@ impl Workspace {
         let not_given = given.iter().filter(|one| secrets.get(&one.name).is_none());
         Problems::check(not_given.filter_map(|one| self.missing_external_secret(one)).collect())?;
         let component_secrets = self.inventory.secrets_of_components();
+        let with_resources: BTreeSet<&str> =
+            self.resources.iter().map(|resource| &*resource.playbook).collect();
+        // If a component's own playbook is skipped, the other playbooks of its role read its secrets.
+        let is_read_by = |component: &str, playbook: &str| {
+            component == playbook
+                || (!with_resources.contains(component)
+                    && self.playbooks.iter().any(|one| one.name == playbook && one.on == component))
+        };
         let needs = |resource: &'_ Resource| -> Vec<(String, String)> {
             let own = resource.kind.manage().generated_secret_name().map(str::to_owned);
-            let read = component_secrets.iter().filter(|(component, _)| *component == resource.playbook);
+            let read =
+                component_secrets.iter().filter(|(component, _)| is_read_by(component, &resource.playbook));
             let names = own.into_iter().chain(read.map(|(_, name)| name.clone()));
             names.map(|name| (name, resource.id.to_string())).collect()
         };
