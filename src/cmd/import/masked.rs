@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::args::ImportBackupArgs;
+use crate::base::shell::quote;
 use crate::cmd::backup::require_backup_hosts;
 use crate::cmd::runtime::block_on;
 use crate::cmd::{consent, status};
@@ -101,6 +102,12 @@ async fn copy(
     let member = for_side_restore(&recovery.members.states, None, resolved.plan.backup.size)?;
     let source = format!("{} of {}", args.database, recovery.workspace.name());
     let host = &recovery.members.states[member].host;
+    if recovery.members.states[member].has_clone {
+        let file = quote(&args.inventory.to_string_lossy());
+        return Err(Failure::new(Reason::Unsafe, format!("{host} already runs a temporary instance")).hint(format!(
+            "if it is not needed, run `hacluster --file {file} exec --on {host} -- systemctl stop postgres-beside`"
+        )));
+    }
     ui.note(&format!("{host} recovers {source} to {}", resolved.description));
     resolved.warnings.iter().for_each(|warning| ui.note(&format!("warning: {warning}")));
     if !args.check {
@@ -124,7 +131,7 @@ async fn copy(
     else {
         return Ok(Exit::Interrupted);
     };
-    print_plan(ui, &plan)?;
+    review_plan(ui, &plan)?;
     import.agent.call::<()>("check_load", json!({ "database": name, "extensions": plan.extensions })).await?;
     if args.check {
         return Ok(Exit::Clean);
@@ -147,17 +154,17 @@ async fn copy(
     Ok(exit)
 }
 
-fn print_plan(ui: &Ui, plan: &MaskingPlan) -> Result<(), Failure> {
+/// Prints the rules, and fails if a column that looks personal has none.
+fn review_plan(ui: &Ui, plan: &MaskingPlan) -> Result<(), Failure> {
     ui.json(&json!(plan))?;
     let rows: Vec<_> = plan.masked.iter().map(|(column, rule)| vec![column.clone(), rule.clone()]).collect();
     ui.print_success(&format_table(&["COLUMN", "RULE"], &rows))?;
-    if !plan.unmasked.is_empty() {
-        ui.print_error(&format!(
-            "warning: these columns look personal, but have no rule in `mask`: {}",
-            plan.unmasked.join(", ")
-        ));
+    if plan.unmasked.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    let message = format!("these columns look personal, but have no rule: {}", plan.unmasked.join(", "));
+    Err(Failure::new(Reason::Unsafe, message)
+        .hint("add each to `mask` in [[postgres.database]]; the rule \"keep\" copies a column unchanged"))
 }
 
 async fn relay(

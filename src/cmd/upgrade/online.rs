@@ -162,7 +162,7 @@ async fn check_data(session: &mut UpgradeSession<'_>, current: u32) -> Result<()
     if !errors.is_empty() {
         return Err(Failure::new(Reason::Unsafe, "cannot upgrade online"));
     }
-    session.call_all("check_space", &json!({})).await?;
+    session.call_all("check_directory", &json!({})).await?;
     packages::install(workspace, &session.hosts).await?;
     let script = Transfer::Copy.check_script(&workspace.inventory);
     session.hosts.run_checked(&session.primary, &script, SCRIPT_TIMEOUT).await?;
@@ -187,7 +187,7 @@ async fn check_copy(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Res
         return Err(Failure::new(Reason::Unsafe, message)
             .hint(format!("run `hacluster switchover {}`", record.primary)));
     }
-    session.call_all("check_space", &json!({})).await?;
+    session.call_all("check_directory", &json!({})).await?;
     packages::install(session.workspace, &session.hosts).await?;
     if args.check { session.call::<u64>("verify", json!({})).await.map(drop) } else { Ok(()) }
 }
@@ -251,7 +251,8 @@ async fn discard(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Result
         ui.print_success("No member keeps a copy from an online upgrade.\n")?;
         return Ok(Outcome::Ended(Exit::Clean));
     };
-    let current = running_version(session)?;
+    // No member has to run, because a restore of a broken cluster can require this command first.
+    let current = session.states.values().map(|state| state.version).find(|version| *version != spare).unwrap_or(spare);
     let is_unfinished = session.record().is_some_and(|record| record.publisher != current);
     if is_unfinished || session.states.values().any(|state| state.version != current) {
         return Err(Failure::new(

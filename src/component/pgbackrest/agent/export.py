@@ -17,7 +17,7 @@ from typing import Any
 from host_agent.process import AgentError, Json, raise_if_cancelled
 
 from .instance import SESSION_OPTIONS
-from .masking import Column, spread
+from .masking import Column, hash_lengths, spread
 from .server import RecoveryServer
 
 # In Base64, a piece must fit into the transport's lines of 1 MiB.
@@ -31,7 +31,8 @@ select attrelid::regclass::text, quote_ident(attname), attname, b.typname, b.typ
 from pg_attribute join pg_class c on c.oid = attrelid join pg_type t on t.oid = atttypid
     join pg_type b on b.oid = coalesce(nullif(t.typbasetype, 0), t.oid)
 where relkind in ('r', 'p') and c.oid >= 16384 and relpersistence <> 't' and attnum > 0 and not attisdropped
-    and not exists (select from pg_depend where classid = c.tableoid and objid = c.oid and deptype = 'e')
+    and (c.oid in (select unnest(extconfig) from pg_extension)
+        or not exists (select from pg_depend where classid = c.tableoid and objid = c.oid and deptype = 'e'))
 order by 1, attnum
 """
 LINKS = """
@@ -89,6 +90,7 @@ class MaskedExport:
         pairs = [((row[0], row[1]), (row[2], row[3])) for row in self._rows(LINKS)]
         links = [(columns[one], columns[other]) for one, other in pairs if one in columns and other in columns]
         methods = spread({self._find(name, columns): method for name, method in rules.items()}, links)
+        digits = hash_lengths(list(columns.values()), links)
         tables: dict[str, list[Column]] = {}
         for column in columns.values():
             if column.has_rows and not column.is_generated:
@@ -97,7 +99,9 @@ class MaskedExport:
         for table, own in tables.items():
             suspects += self._with_addresses(table, [column for column in own if column not in methods])
             if any(methods.get(column, "keep") != "keep" for column in own):
-                values = ", ".join(column.masked(methods.get(column, "keep"), self.key) for column in own)
+                values = ", ".join(
+                    column.masked(methods.get(column, "keep"), self.key, digits[column]) for column in own
+                )
                 self.copies[table] = (", ".join(column.quoted for column in own), values)
         return {
             "masked": {str(column): method for column, method in methods.items() if not column.is_inherited},

@@ -49,7 +49,7 @@ class Column:
         is_key = name.endswith("_id") and "tax" not in name
         return is_name or self.category == "I" or (not is_key and bool(PERSONAL_NAME.search(name)))
 
-    def masked(self, method: str, key: str) -> str:
+    def masked(self, method: str, key: str, digits: int) -> str:
         """Returns the expression for the column's masked value. Equal values give equal results in all columns."""
         if method == "keep" or self.is_generated:
             return self.quoted
@@ -66,7 +66,7 @@ class Column:
         if self.category != "S":
             raise AgentError(f'"{method}" does not apply to {self}, whose type is {self.type}', 'use "clear"')
         if method == "hash":
-            return f"left({digest}, {min(DIGITS, self.length or DIGITS)})"
+            return f"left({digest}, {digits})"
         if self.length and self.length < DIGITS + len(DOMAIN):
             raise AgentError(f"{self} is too short for a masked address", 'use "hash"')
         return f"left({digest}, {DIGITS}) || '{DOMAIN}'"
@@ -82,3 +82,12 @@ def spread(rules: dict[Column, str], links: list[tuple[Column, Column]]) -> dict
         if rules.get(one) != rules.get(other):
             raise AgentError(f"{one} and {other} have the same values, but different rules", "keep only one rule")
     return rules
+
+
+def hash_lengths(columns: list[Column], links: list[tuple[Column, Column]]) -> dict[Column, int]:
+    """Gives linked columns the length that fits into the shortest of them."""
+    digits = {column: min(DIGITS, column.length or DIGITS) for column in columns}
+    while unequal := [(one, other) for one, other in links if digits[one] != digits[other]]:
+        for one, other in unequal:
+            digits[one] = digits[other] = min(digits[one], digits[other])
+    return digits

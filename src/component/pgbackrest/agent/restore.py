@@ -42,6 +42,7 @@ class Restore:
             "timeline": self._highest_timeline(),
             "checkpoint": control.get("Latest checkpoint location"),
             "is_primary": self.instance.is_primary(),
+            "has_clone": execute(["systemctl", "is-active", "postgres-beside"]).returncode == 0,
             "free_bytes": copies.free_bytes(data),
             "free_bytes_beside": copies.free_bytes(Path(f"/var/lib/postgresql/{self.instance.version}")),
             "unmovable": unmovable and str(unmovable),

@@ -213,6 +213,8 @@ class RecoveryServer:
             "max_logical_replication_workers": "0",
             "timescaledb.max_background_workers": "0",
             "cron.launch_active_jobs": "off",
+            # pg_cron before 1.6 lacks that setting, so it gets a database without jobs.
+            "cron.database_name": "template1",
             "logging_collector": "off",
             "log_destination": "stderr",
             "log_min_messages": "warning",

@@ -21,6 +21,8 @@ pub(crate) struct MemberState {
     pub timeline: u32,
     pub checkpoint: Option<String>,
     pub is_primary: bool,
+    /// Whether a temporary instance runs, as after `restore --clone`.
+    pub has_clone: bool,
     /// The free space next to the data directory, in bytes. `free_bytes_beside` is the free space
     /// at the location of a temporary restored instance.
     pub free_bytes: u64,

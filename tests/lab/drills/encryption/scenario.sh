@@ -20,13 +20,14 @@ export HACLUSTER_FILE=guest/cluster.toml HACLUSTER_LAB_SLOWER=$((2 * ${HACLUSTER
 GUEST_SECONDS=$((900 * HACLUSTER_LAB_SLOWER))
 PACKAGES=(kmod udev dmsetup e2fsprogs clevis clevis-luks cryptsetup-bin)
 DIRECTORIES=(/var/lib/postgresql /var/lib/etcd-patroni /srv/uploads)
-PLANTED=planted-5c1f7be09a
+PLANTED=planted-9e04b7d1c5
 CONTROL=control-83d2a6f417
 RECOVERY_KEY=encryption-recovery_key
 
 on_guest() { timeout $((90 * HACLUSTER_LAB_SLOWER)) lab sh node1 "$@" </dev/null; }
 on_nas() { lab sh nas "$@" </dev/null; }
-sql() { on_guest "cd / && runuser -u postgres -- psql -XAtc '$1'"; }
+# The statement is not an argument, because the journal on the root disk records the command line of runuser.
+sql() { on_guest "cd / && echo '$1' | runuser -u postgres -- psql -XAt -v ON_ERROR_STOP=1"; }
 boot_id() { timeout 20 lab sh node1 cat /proc/sys/kernel/random/boot_id </dev/null; }
 has_booted_since() { [[ $(boot_id || echo "$1") != "$1" ]]; }
 is_listening() { pg_isready --quiet --host 192.168.15.101; }
@@ -120,7 +121,7 @@ provision() {
 
 plant_value() {
     local directory
-    sql "create table if not exists marks as select \$\$$PLANTED\$\$::text as mark; checkpoint"
+    sql "drop table if exists marks; create table marks as select \$\$$PLANTED\$\$::text as mark; checkpoint"
     on_guest "etcdctl put planted $PLANTED && echo $PLANTED >/srv/uploads/note && echo $CONTROL >/root/note && sync"
     for directory in "${DIRECTORIES[@]}"; do
         prints 0 /dev/mapper/hacluster-data on_guest "grep -rqF $PLANTED $directory && findmnt -no SOURCE $directory"

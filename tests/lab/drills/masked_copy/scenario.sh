@@ -45,7 +45,9 @@ refusals() {
     echo '"customers.missing" = "hash"' >>shop/staging.toml
     prints 1 'customers.missing names no column' "${COPY[@]}"
     sed -i '$d' shop/staging.toml
-    prints 0 'customers.phone, customers.remark' hacluster import backup shop/production.toml shop --check
+    prints 1 'customers.phone, customers.remark' "${COPY[@]}"
+    printf '"customers.%s" = "keep"\n' phone remark >>shop/staging.toml
+    prints 0 orders.buyer hacluster import backup shop/production.toml shop --check
     is 'select count(*) from previous' 0
 }
 

@@ -21,6 +21,7 @@ create table orders (id serial primary key, buyer text references customers (ema
 create table visits (day int, ip text) partition by list (day);
 create table visits_1 partition of visits for values in (1);
 create table "Sales"."Cards" (code varchar(20) primary key);
+create table payments (card varchar(10) references "Sales"."Cards");
 create table audit (entry text);
 create function audit() returns trigger language plpgsql as 'begin insert into audit values (old::text); return new; end';
 create trigger audit before update on customers for each row execute function audit();
@@ -32,6 +33,7 @@ insert into orders (buyer, total, filler)
 select 'planted' || n % 1000 + 1 || '@mail.test', n, md5(n::text) from generate_series(1, 200000) n;
 insert into visits values (1, 'PLANTED');
 insert into "Sales"."Cards" values ('PLANTED-1'), ('PLANTED-2');
+insert into payments values ('PLANTED-1');
 create materialized view names as select name from customers;
 grant select on orders to auditor;
 select lo_from_bytea(0, 'PLANTED');

@@ -6,6 +6,7 @@ source "$here/../scenario_helpers.sh"
 
 export HACLUSTER_FILE=upgrade/cluster.toml
 CLIENT='host=192.168.15.200 port=6432 dbname=shop user=shop sslmode=require passfile=pgpass'
+[[ ${1:-} != with_haproxy ]] || CLIENT=${CLIENT/.200/.101}
 PAUSE_LIMIT=$((5 * ${HACLUSTER_LAB_SLOWER:-1}))
 trap 'touch stop' EXIT
 
@@ -59,6 +60,7 @@ switch_under_load() {
 install_cluster() {
     mkdir upgrade
     { cat "$here/cluster.toml" && echo '[ssh]' && grep -E '^(user|key|known_hosts) ' cluster.toml; } >"$HACLUSTER_FILE"
+    [[ $CLIENT == *.200* ]] || use_haproxy
     apply
     (umask 077 && echo "*:*:*:shop:$(hacluster output postgres.shop.password)" >pgpass)
     sql 'create table orders (id bigserial primary key, note text);
@@ -205,6 +207,19 @@ upgrade_with_links() {
 } >&2
 
 is_converting() { [[ ! -e $1/var/lib/postgresql/15/shop/postmaster.pid && -e $1/var/lib/postgresql/17/.hacluster-upgrade ]]; }
+
+# Without a VIP, the pools reach the primary through HAProxy. Commits also wait for the replica.
+use_haproxy() {
+    sed -i '/^\[vip\]/,/^$/d; s/^preset .*/&\nsynchronous = true\nsynchronous_mode_strict = true/; s/^\[pgbouncer\]/[haproxy]\n\n&/' \
+        "$HACLUSTER_FILE"
+}
+
+with_haproxy() { install_cluster; }
+
+through_haproxy() {
+    switch_under_load 17
+    switch_under_load 15
+}
 
 one_gigabyte() {
     grow_to 1024

@@ -172,6 +172,10 @@ impl<'a> UpgradeSession<'a> {
         let switched = self.call::<bool>("switch", json!({})).await;
         // HAProxy, and a VIP that was not held, route to the primary only after Patroni has started.
         let is_routed = matches!(switched, Ok(true));
+        if !is_routed {
+            // Until then, HAProxy may still notice the restart and close its connections. `adopt` reports a failure.
+            let _ = self.call::<()>("wait_until_running", json!({})).await;
+        }
         let script =
             if is_routed { RESUME_POOL.to_owned() } else { format!("{AWAIT_PRIMARY}\n{RESUME_POOL}") };
         // A pool that is not reached resumes by itself.

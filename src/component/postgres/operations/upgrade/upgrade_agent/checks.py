@@ -23,11 +23,16 @@ UNSUPPORTED = {
 }
 
 
-def check_server(live: Server) -> Findings:
+def check_server(live: Server, is_strict: bool) -> Findings:
     findings, admin, needed = Findings(), live.admin, SLOTS_FOR_COPY
     if admin.value("show wal_level") != "logical":
         hint = f'set wal_level = "logical" in [postgres.parameters], and apply that with version = {live.version} first'
         findings.error("wal_level", "logical replication is not enabled", hint)
+    if is_strict:
+        message = (
+            "in strict synchronous mode, the copy on the primary counts as a standby while no replica is connected"
+        )
+        findings.warn("synchronous", message, "run `hacluster upgrade --discard` soon after the upgrade")
     for subject, query in UNSUPPORTED.items():
         if names := abbreviate(admin.column(query)):
             findings.error("unsupported", f"an online upgrade cannot keep these {subject}: {names}", HINT)

@@ -8,7 +8,7 @@ from agent.instance import SOCKETS
 from host_agent.process import AgentError, Progress, wait_until
 from import_agent.catalog import Contents, abbreviate, has_large_objects
 from import_agent.coverage import SCHEMA_VERSIONS
-from import_agent.database import Session, literal
+from import_agent.database import Session, identifier, literal
 from import_agent.live_comparison import LiveComparison
 from import_agent.subscription import Subscription
 
@@ -17,6 +17,7 @@ from .server import UNIT, Server
 PREFIX = "hacluster_upgrade_"
 COPY_SLOT = f"{PREFIX}copy"
 RESTART_HINT = "`hacluster upgrade --discard` removes the copy, which is no longer usable"
+PASSWORDS = "select rolname, rolpassword from pg_authid"
 # Passwords are left out, because the switch copies them.
 SERVER_DEFINITIONS = """
 select 'roles', md5(string_agg(r::text, '' order by oid)) from pg_roles r
@@ -104,7 +105,14 @@ class Link:
     def resume(self) -> None:
         for link in self.replicated:
             link.lag(link.source)
-            link.set_enabled(True)
+            link.subscribe()
+
+    def copy_passwords(self) -> None:
+        copied: dict[str, str | None] = dict(self.subscriber.admin.query(PASSWORDS))
+        for role, verifier in self.publisher.admin.query(PASSWORDS):
+            if copied.get(role, verifier) != verifier:
+                password = literal(verifier) if verifier else "null"
+                self.subscriber.admin.query(f"alter role {identifier(role)} password {password}")
 
     def compare(self, progress: Progress) -> int:
         """Compares all tables while the applications keep running, and returns their number."""

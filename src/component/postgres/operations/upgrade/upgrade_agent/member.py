@@ -24,6 +24,11 @@ PORT_OFFSET = 20
 # After the connection is lost, the primary gets this long to finish a switch.
 SWITCH_SECONDS = 20
 STREAMING_SECONDS = 30
+# The copy, its own WAL, and the WAL that a slot can retain.
+NEEDED_MEBIBYTES = """
+select (select sum(pg_database_size(oid)) * 1.1 / 1048576 from pg_database)::bigint + sum(setting::int)
+from pg_settings where name in ('max_wal_size', 'max_slot_wal_keep_size')
+"""
 IS_STREAMING = "select count(*) from pg_stat_wal_receiver where status = 'streaming' and received_tli > 0"
 
 
@@ -74,17 +79,18 @@ class Member:
             "state": self.state and dataclasses.asdict(self.state) | {"spare": self.spare().version},
         }
 
-    def check_space(self) -> None:
+    def check_directory(self) -> None:
+        """Checks that the inventory's data directory is that of the existing copy, or can take a new one."""
+        live, target = self.live(), Path(self.wanted_data)
         if self.state:
+            if (spare := self.spare()).data != target:
+                message = f"the data of PostgreSQL {spare.version} is in {spare.data}, but the inventory names {target}"
+                raise AgentError(message, f'set data = "{spare.data}" in [postgres]')
             return
-        target = Path(self.wanted_data)
-        if target.is_mount() or any(target.glob("*")):
-            raise AgentError(
-                f"{target} is a mount point or is not empty", "if its contents are not needed, remove them"
-            )
-        size = self.live().admin.value("select sum(pg_database_size(oid))::bigint from pg_database")
-        if (free := free_bytes(target)) < size * 1.1:
-            raise AgentError(f"{target.parent} has {free >> 20} MiB free, but a copy needs {int(size * 1.1) >> 20} MiB")
+        if target == live.data or target.is_mount() or any(target.glob("*")):
+            raise AgentError(f"{target} is a mount point or is not empty", "set data in [postgres] to a new directory")
+        if (free := free_bytes(target) >> 20) < (needed := live.admin.value(NEEDED_MEBIBYTES)):
+            raise AgentError(f"{target.parent} has {free} MiB free, but the copy and the WAL can need {needed} MiB")
 
     def record(self, primary: str) -> None:
         if self.state:
@@ -164,8 +170,10 @@ class Member:
         with shielded():
             stop_unit(UNIT)
             live, spare = self.live(), self.spare()
-            remove_publications(live)
-            if self.patroni.is_primary():
+            # Otherwise, Patroni drops the slots when it no longer ignores them.
+            if accepts_clients(live):
+                remove_publications(live)
+            if self.name == (self.patroni.cluster()["leader"] or self.state.primary):
                 self.patroni.ignore_slots(PREFIX, [])
             for directory in (spare.data, work_directory(spare.data), WORK):
                 remove_tree(directory)

@@ -39,7 +39,9 @@ class Requests(Member):
         return self.link
 
     def assess(self) -> Json:
-        return dataclasses.asdict(check_server(self.live()))
+        live = self.live()
+        is_strict = json.loads(live.read("patroni.dynamic.json")).get("synchronous_mode_strict", False)
+        return dataclasses.asdict(check_server(live, is_strict))
 
     def copy(self, script: str) -> None:
         """Creates the spare server and starts the replication to it. `script` has the functions for pg_upgrade."""
@@ -97,6 +99,7 @@ class Requests(Member):
                 "select pg_drop_replication_slot(%s) from pg_replication_slots where slot_name = %s", slot, slot
             )
             spare.admin.query("select pg_create_physical_replication_slot(%s, true)", slot)
+        self._link().copy_passwords()
         firewall.open_port(spare.port, list(replicas.values()))
         return {name: spare.admin.value(f"show {name}") for name in LIMITS}
 

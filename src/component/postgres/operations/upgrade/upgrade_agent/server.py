@@ -83,6 +83,8 @@ class Server(Cluster):
         (hba := WORK / "pg_hba.conf").write_text("\n".join(["local all postgres peer", *rules, ""]))
         hba.chmod(0o644)
         own = {"port": str(self.port), "hba_file": str(hba), "unix_socket_directories": SOCKETS}
+        # pg_cron before 1.6 cannot pause its jobs, so it gets a database that has none.
+        own["cron.database_name"] = "template1"
         options = [
             f"--{name}={value}".replace("$", "$$") for name, value in (PASSIVE_SETTINGS | own | settings).items()
         ]

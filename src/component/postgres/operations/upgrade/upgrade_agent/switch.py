@@ -7,15 +7,15 @@ import contextlib
 import os
 import shlex
 import signal
+import time
+from collections.abc import Callable
 from pathlib import Path
 
 from agent.instance import SOCKETS
 from agent.patroni import Patroni
-from agent.server import stop_unit
 from host_agent.process import AgentError, as_postgres, execute, run, wait_until
 from import_agent.catalog import abbreviate
-from import_agent.cutover import PAUSE_STEP_SECONDS
-from import_agent.database import SqlError, identifier, literal
+from import_agent.database import SqlError
 from import_agent.transfer import copy_sequences
 
 from .link import Link
@@ -33,7 +33,8 @@ select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'cli
 # A client that is still logging in holds this lock before it appears in pg_stat_activity.
 STARTING_CLIENTS = "select count(*) from pg_locks where locktype = 'object' and classid = 'pg_database'::regclass"
 NEXT_TRANSACTION = "select txid_snapshot_xmax(txid_current_snapshot())"
-PASSWORDS = "select rolname, rolpassword from pg_authid"
+# The time from Patroni's end until the decision. Its watchdog can fire after 10 s, and its lock expires later.
+SWITCH_SECONDS = 7
 START_SECONDS = 60
 
 
@@ -47,6 +48,7 @@ class Switch:
             database.publish()
         self.spare.copy_configuration(self.live)
         self.system_id = str(self.spare.system_id)
+        self.deadline, self.next_transaction = 0.0, 0
         self._start_postgres_before_patroni()
 
     def _start_postgres_before_patroni(self) -> None:
@@ -63,6 +65,7 @@ class Switch:
         VIP_HOLD.write_text(Path("/proc/uptime").read_text())
         VIP_HOLD.chmod(0o644)
         rules = self.live.read("pg_hba.conf")
+        self.deadline = time.monotonic() + SWITCH_SECONDS
         try:
             # A clean stop would stop PostgreSQL and release the leader lock.
             run(["systemctl", "kill", "--kill-who=main", "--signal=KILL", "patroni"])
@@ -80,12 +83,21 @@ class Switch:
                     self.patroni.use_data(self.live.data, self.live.version)
             raise
         finally:
-            self.live.write("pg_hba.conf", rules)
-            if pid := self.live.pid:
-                os.kill(pid, signal.SIGHUP)
+            # If another member has taken over, the server must stay closed until Patroni has demoted it.
+            if not (self.live.pid and self.patroni.has_other_leader()):
+                self.live.write("pg_hba.conf", rules)
+                if pid := self.live.pid:
+                    os.kill(pid, signal.SIGHUP)
             run(["systemctl", "start", "patroni"])
         if not wait_until(lambda: accepts_clients(self.live), START_SECONDS, 0.03):
             raise AgentError(f"PostgreSQL {self.spare.version} did not start", "see `hacluster logs postgres`")
+
+    def _wait(self, condition: Callable[[], bool], problem: str, *hints: str) -> None:
+        if not wait_until(condition, self._seconds_left(), 0.01) or self._seconds_left() < 0:
+            raise AgentError(f"the switch was abandoned after {SWITCH_SECONDS} s: {problem}", *hints)
+
+    def _seconds_left(self) -> float:
+        return self.deadline - time.monotonic()
 
     def _disconnect_clients(self) -> None:
         admin = self.live.admin
@@ -98,16 +110,14 @@ class Switch:
             starting = admin.value(STARTING_CLIENTS)
             return not admin.query(DISCONNECT_CLIENTS, own) and not starting
 
-        is_closed = wait_until(lambda: not accepts_clients(self.live), PAUSE_STEP_SECONDS, 0.01)
-        if not (is_closed and wait_until(is_alone, PAUSE_STEP_SECONDS, 0.01)):
-            raise AgentError(f"the clients did not disconnect within {PAUSE_STEP_SECONDS} s")
+        self._wait(lambda: not accepts_clients(self.live), "the server still accepts clients")
+        self._wait(is_alone, "the clients did not disconnect")
         if prepared := admin.column("select gid from pg_prepared_xacts"):
             raise AgentError(f"there are prepared transactions: {abbreviate(prepared)}", "commit or roll them back")
 
     def _drain(self) -> None:
         """Makes the spare server equal to the live one, and records its later changes for the way back."""
-        if not wait_until(self._copy_last_changes, PAUSE_STEP_SECONDS, 0):
-            raise AgentError("a background worker keeps writing", "stop its jobs, and run the command again")
+        self._wait(self._copy_last_changes, "a background worker keeps writing, or the schema is very large")
         for database in self.reverse.replicated:
             forward = next(link for link in self.link.replicated if link.database == database.database)
             database.source.query(f"alter subscription {forward.name} disable")
@@ -121,26 +131,26 @@ class Switch:
         admin, targets = self.live.admin, {link.database: link.source for link in self.reverse.databases}
         first = admin.value(NEXT_TRANSACTION)
         for database in self.link.replicated:
-            if not database.catch_up(database.source, PAUSE_STEP_SECONDS):
-                raise AgentError(f"the last changes did not arrive within {PAUSE_STEP_SECONDS} s", database.worker_hint)
+            if not database.catch_up(database.source, self._seconds_left()):
+                raise AgentError(f"the last changes did not arrive within {SWITCH_SECONDS} s", database.worker_hint)
         self.link.require_unchanged(self.definitions)
         for database in self.link.databases:
             copy_sequences(database.source, targets[database.database], database.contents.sequences)
-        copied: dict[str, str | None] = dict(self.spare.admin.query(PASSWORDS))
-        for role, verifier in admin.query(PASSWORDS):
-            if copied.get(role, verifier) != verifier:
-                password = literal(verifier) if verifier else "null"
-                self.spare.admin.query(f"alter role {identifier(role)} password {password}")
+        self.link.copy_passwords()
         # Each `catch_up` is one transaction.
-        return bool(admin.value(NEXT_TRANSACTION) == first + len(self.link.replicated))
+        self.next_transaction = admin.value(NEXT_TRANSACTION)
+        return bool(self.next_transaction == first + len(self.link.replicated))
 
     def _stop_servers(self) -> None:
+        # The spare server stops first, so that the live one still runs if that takes too long.
+        run(["systemctl", "stop", "--no-block", UNIT])
+        self._wait(lambda: self.spare.pid is None, f"PostgreSQL {self.spare.version} did not stop")
+        if self.live.admin.value(NEXT_TRANSACTION) != self.next_transaction:
+            raise AgentError("a background worker has written during the switch")
         # A clean shutdown would wait for the archiver. The spare server has every commit, and all WAL is on disk.
         if pid := self.live.pid:
             os.kill(pid, signal.SIGQUIT)
-        stop_unit(UNIT)
-        if not wait_until(lambda: self.live.pid is None, PAUSE_STEP_SECONDS, 0.01):
-            raise AgentError(f"PostgreSQL {self.live.version} did not stop")
+        self._wait(lambda: self.live.pid is None, f"PostgreSQL {self.live.version} did not stop")
 
 
 def accepts_clients(server: Server) -> bool:
