@@ -91,7 +91,7 @@ resume_guest() {
     write_inventory
     start_guest "$GUEST_SECONDS" "$RUN/guest/console.log" boot_host_guest "$(ensure_guest_kernel)" "$RUN/guest"
     eventually answers node1
-    if on_guest systemctl -q is-enabled patroni; then eventually is_listening; fi
+    if on_guest systemctl -q is-enabled patroni; then eventually sql 'create temp table writable ()'; fi
 }
 
 # The search finds the data on the refused device, which shows that it would also find the planted value.

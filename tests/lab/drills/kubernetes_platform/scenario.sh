@@ -169,7 +169,7 @@ scale_for_memory() {
     sed -i '/^max_replicas/a memory_target = 10\nscale_step = 1' cluster.toml
     apply >apply.log
     for pod in $(kube -n web get pods --field-selector status.phase=Running -o name); do
-        kube -n web exec "$pod" -- dd if=/dev/zero of=/dev/shm/ballast bs=1M count=60
+        kube -n web exec "$pod" -- busybox dd if=/dev/zero of=/dev/shm/ballast bs=1M count=60
     done
     patiently prints 0 'New size: 3; reason: memory resource' kube -n web describe hpa web
     is_converged
