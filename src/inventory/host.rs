@@ -145,20 +145,22 @@ pub(crate) struct FormerNode<'a> {
     pub(crate) address: Ipv4Addr,
     pub(crate) roles: Vec<&'static str>,
     pub(crate) site: Option<String>,
+    pub(crate) tags: Vec<String>,
     /// The names of the node's etcd members.
     pub(crate) etcd_members: Vec<String>,
 }
 
 /// Returns the host for a former node, which has the SSH settings of the first node.
 pub(crate) fn former_node(tables: &Tables, former: FormerNode<'_>, index: usize) -> Host {
-    let FormerNode { name, address, roles, site, etcd_members } = former;
+    let FormerNode { name, address, roles, site, tags: own_tags, etcd_members } = former;
+    let own_tags: Vec<Name> = own_tags.iter().map(|tag| tag.as_str().into()).collect();
     let is_lettered = etcd_members.iter().any(|member| member != name);
     let count = etcd_members.len().try_into().unwrap_or_default();
     Host {
         name: name.to_owned(),
         address,
         roles,
-        tags: tags(tables, address, &[]),
+        tags: tags(tables, address, &own_tags),
         failure_domains: domain_names(
             tables,
             address,

@@ -1,11 +1,12 @@
 //! Adds a node that was deleted from the inventory back to a workspace, so that it can be taken out of service.
 //!
-//! The node's own ledger supplies its roles, its site and its etcd members. The playbooks are then expanded
+//! The node's own ledger supplies its roles, tags, site and its etcd members. The playbooks are then expanded
 //! for the node like for any other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 use super::{Workspace, secrets_access};
@@ -30,13 +31,14 @@ impl Workspace {
                 name,
                 address,
                 roles: self.recorded_roles(ledger),
-                site: recorded_site(ledger, name),
+                site: recorded_value(ledger, name, "site"),
+                tags: recorded_value(ledger, name, "tags").unwrap_or_default(),
                 etcd_members: recorded_names(ledger, "etcd_member").map(str::to_owned).collect(),
             }
         } else {
             let roles = self.hosts.first().map(|host| host.roles.clone()).unwrap_or_default();
             let etcd_members = roles.contains(&"etcd").then(|| name.to_owned()).into_iter().collect();
-            FormerNode { name, address, roles, site: None, etcd_members }
+            FormerNode { name, address, roles, site: None, tags: Vec::new(), etcd_members }
         };
         let mut hosts: Vec<Host> =
             self.hosts.iter().map(|host| self.without_new_members(host, observed)).collect();
@@ -99,11 +101,11 @@ fn recorded_names<'a>(ledger: &'a Ledger, kind: &'a str) -> impl Iterator<Item =
     ids.into_iter().filter_map(move |id| id.split_once('/')?.1.strip_prefix(kind)?.strip_prefix(':'))
 }
 
-/// Returns the `site` of the node's table, which is `[truenas]` if no `[[node]]` has the name.
-fn recorded_site(ledger: &Ledger, name: &str) -> Option<String> {
-    let read = |key: &str| serde_json::from_str::<Json>(ledger.inventory.get(key)?).ok();
+/// Returns a key of the node's table, which is `[truenas]` if no `[[node]]` has the name.
+fn recorded_value<T: DeserializeOwned>(ledger: &Ledger, name: &str, key: &str) -> Option<T> {
+    let read = |path: &str| serde_json::from_str::<Json>(ledger.inventory.get(path)?).ok();
     let node =
         read("node").and_then(|nodes| nodes.as_array()?.iter().find(|node| node["name"] == name).cloned());
-    let site = node.map_or_else(|| read("truenas.site"), |node| Some(node["site"].clone()))?;
-    site.as_str().map(str::to_owned)
+    let value = node.map_or_else(|| read(&format!("truenas.{key}")), |node| Some(node[key].clone()))?;
+    serde_json::from_value(value).ok()
 }

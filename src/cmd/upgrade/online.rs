@@ -252,7 +252,8 @@ async fn discard(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Result
         return Ok(Outcome::Ended(Exit::Clean));
     };
     // No member has to run, because a restore of a broken cluster can require this command first.
-    let current = session.states.values().map(|state| state.version).find(|version| *version != spare).unwrap_or(spare);
+    let current =
+        session.states.values().map(|state| state.version).find(|version| *version != spare).unwrap_or(spare);
     let is_unfinished = session.record().is_some_and(|record| record.publisher != current);
     if is_unfinished || session.states.values().any(|state| state.version != current) {
         return Err(Failure::new(
