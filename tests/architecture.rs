@@ -85,7 +85,7 @@ fn only_reports_and_commands_print() {
     }
 }
 
-/// Only `apply` and its helpers, `node remove`, drills, backups, restores and silences may hold a connection
+/// Only `apply` and its helpers, `node remove`, drills, backups, restores, upgrades and silences may hold a connection
 /// that can write.
 #[test]
 fn read_only_commands_hold_no_writable_connection() {
@@ -102,6 +102,7 @@ fn read_only_commands_hold_no_writable_connection() {
                     | "workspace/connection/unlocked_hosts.rs"
                     | "cmd/node/remove.rs"
                     | "cmd/patch/mod.rs"
+                    | "cmd/upgrade/mod.rs"
                     | "workspace/connection/checkout.rs"
                     | "workspace/connection/connect.rs"
                     | "workspace/connection/host_agent.rs"

@@ -30,6 +30,7 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "app exec" | "app run" => &["shop", "true"],
         "alerts silence" | "alerts unsilence" => &["NodeDown"],
         "restore" => &["latest"],
+        "import backup" => &["cluster.toml", "shop"],
         "import dump" | "import replicate" => &["postgresql://shop@127.0.0.1/shop"],
         "k3s-snapshot restore" => &["etcd-snapshot-node1-1797857942"],
         "reinit" | "restart" | "redis promote" => &["node2"],

@@ -197,6 +197,7 @@ const CODES: &[(&str, &str)] = &[
     ),
     ("HAC-W266", "`vip.edge` has no effect without [edge]."),
     ("HAC-W267", "The edge runs on a single node, so every URL is down while that node is."),
+    ("HAC-W268", "`edge.trusted_proxies_only` refuses the HTTP health checks of Route 53."),
     ("HAC-W064", "A firewall rule is redundant because the port is already open."),
     (
         "HAC-W350",

@@ -165,18 +165,10 @@ impl Workspace {
         let not_given = given.iter().filter(|one| secrets.get(&one.name).is_none());
         Problems::check(not_given.filter_map(|one| self.missing_external_secret(one)).collect())?;
         let component_secrets = self.inventory.secrets_of_components();
-        let with_resources: BTreeSet<&str> =
-            self.resources.iter().map(|resource| &*resource.playbook).collect();
-        // If a component's own playbook is skipped, the other playbooks of its role read its secrets.
-        let is_read_by = |component: &str, playbook: &str| {
-            component == playbook
-                || (!with_resources.contains(component)
-                    && self.playbooks.iter().any(|one| one.name == playbook && one.on == component))
-        };
+        let readers = self.secrets_by_playbook(&component_secrets);
         let needs = |resource: &'_ Resource| -> Vec<(String, String)> {
             let own = resource.kind.manage().generated_secret_name().map(str::to_owned);
-            let read =
-                component_secrets.iter().filter(|(component, _)| is_read_by(component, &resource.playbook));
+            let read = readers.iter().filter(|(playbook, _)| *playbook == resource.playbook);
             let names = own.into_iter().chain(read.map(|(_, name)| name.clone()));
             names.map(|name| (name, resource.id.to_string())).collect()
         };
@@ -207,6 +199,23 @@ impl Workspace {
         let stored: Vec<&str> = secrets.iter().map(|(name, _)| name).collect();
         Problems::check(self.unknown_secret_problems(&names, &stored))?;
         self.add_generated_secrets(secrets.as_ref().clone(), &names, ui)
+    }
+
+    /// Returns each secret of a component with the playbook that reads it. If the component's own playbook is
+    /// skipped, those are the other playbooks of its role.
+    fn secrets_by_playbook(&self, secrets: &[(&'static str, String)]) -> Vec<(String, String)> {
+        let with_resources: BTreeSet<&str> =
+            self.resources.iter().map(|resource| &*resource.playbook).collect();
+        let mut readers = Vec::new();
+        for (component, secret) in secrets {
+            readers.push(((*component).to_owned(), secret.clone()));
+            let others = self
+                .playbooks
+                .iter()
+                .filter(|one| one.on == *component && !with_resources.contains(component));
+            readers.extend(others.map(|playbook| (playbook.name.to_string(), secret.clone())));
+        }
+        readers
     }
 
     fn add_generated_secrets(&mut self, secrets: Secrets, names: &[&str], ui: &Ui) -> Result<(), Failure> {

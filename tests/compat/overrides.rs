@@ -147,7 +147,7 @@ forward_auth = "http://192.168.15.60:9091/verify"
         VALID_INVENTORY.replace("[vip]", "[vip]\ningress = \"192.168.15.100\"").replace("[etcd]", ports)
             + tables;
     for (template, is_refused) in
-        [("app/objects.yaml.j2", true), ("edge/middlewares.j2", true), ("base/hosts.j2", false)]
+        [("app/objects.yaml.j2", false), ("edge/middlewares.j2", true), ("base/hosts.j2", false)]
     {
         let project =
             with_copies(&inventory, "9009f3a2", |path| path.strip_prefix("templates/") == Some(template));

@@ -194,12 +194,17 @@ fn read_back(
                 // The `xn--` form of an international host name starts with the name's ASCII characters.
                 let ascii: String = expected.chars().filter(char::is_ascii).chain(['-']).collect();
                 let expected = if value[..start].ends_with("xn--") { &ascii } else { expected };
+                // The encrypted directory is the parent of the data directory.
+                let is_parent = name == "postgres.data"
+                    && (template.starts_with("encryption/") || value.starts_with("DIRECTORIES="));
+                let expected =
+                    expected.rsplit_once('/').filter(|_| is_parent).map_or(&**expected, |split| split.0);
                 let found = if is_expanded_by_kubernetes(name, template) {
                     value[start..].replace("$$", "$")
                 } else {
                     value[start..].to_owned()
                 };
-                if !found.starts_with(expected.as_str()) {
+                if !found.starts_with(expected) {
                     altered.insert(format!("{name} in {template} is {value:?}, not {expected:?}"));
                 }
                 arrived.insert(format!("{name} in {template}"));

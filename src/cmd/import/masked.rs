@@ -19,7 +19,7 @@ use crate::component::pgbackrest::operations::resolve::Request;
 use crate::component::pgbackrest::operations::session::Session;
 use crate::component::postgres::operations::import::responses::ImportOutcome;
 use crate::component::postgres::operations::import::session::ImportSession;
-use crate::exec::{Event, EventSink as _, wait_for_signals};
+use crate::exec::{Event, EventSink as _, StopSignals, wait_for_signals};
 use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::size::format_bytes;
@@ -99,22 +99,13 @@ async fn copy(
 ) -> Result<Exit, Failure> {
     let (ui, target, name) = (import.ui, import.workspace, &*database.name);
     let resolved = request.resolve(recovery).await?;
-    let member = for_side_restore(&recovery.members.states, None, resolved.plan.backup.size)?;
+    let member = choose_member(recovery, resolved.plan.backup.size)?;
     let source = format!("{} of {}", args.database, recovery.workspace.name());
     let host = &recovery.members.states[member].host;
-    if recovery.members.states[member].has_clone {
-        let file = quote(&args.inventory.to_string_lossy());
-        return Err(Failure::new(Reason::Unsafe, format!("{host} already runs a temporary instance")).hint(format!(
-            "if it is not needed, run `hacluster --file {file} exec --on {host} -- systemctl stop postgres-beside`"
-        )));
-    }
     ui.note(&format!("{host} recovers {source} to {}", resolved.description));
     resolved.warnings.iter().for_each(|warning| ui.note(&format!("warning: {warning}")));
     if !args.check {
-        ui.print(&format!(
-            "The copy replaces all data of {name} in {}, and disconnects its clients.\n",
-            target.name()
-        ))?;
+        ui.print(&format!("The copy replaces all data of {name}, and disconnects its clients.\n"))?;
         consent::confirm_cluster_name(ui, target.name(), args.confirm.as_deref())?;
     }
 
@@ -126,23 +117,44 @@ async fn copy(
         return Ok(Exit::Interrupted);
     }
     let fields = json!({ "database": args.database, "rules": database.mask });
-    let Some(plan) =
-        recovery.run_interruptible::<MaskingPlan>(&mut stops, member, "plan_export", fields).await?
-    else {
-        return Ok(Exit::Interrupted);
-    };
+    let plan = recovery.run_interruptible::<MaskingPlan>(&mut stops, member, "plan_export", fields).await?;
+    let Some(plan) = plan else { return Ok(Exit::Interrupted) };
     review_plan(ui, &plan)?;
     import.agent.call::<()>("check_load", json!({ "database": name, "extensions": plan.extensions })).await?;
     if args.check {
         return Ok(Exit::Clean);
     }
-
-    let _lock = checkout::lock_cluster(ui, target, &import.links, "import").await?;
-    let entry = HistoryEntry::start(ui, target, format!("import backup ({source}) --into {name}"));
     let fields = json!({ "database": name, "source": source, "roles": plan.roles });
+    load(&mut recovery.members.agents[member], import, name, fields, &mut stops).await
+}
+
+/// Returns the member that recovers the backup. Its temporary instance must not replace another one.
+fn choose_member(recovery: &Session<'_>, size: u64) -> Result<usize, Failure> {
+    let member = for_side_restore(&recovery.members.states, None, size)?;
+    let state = &recovery.members.states[member];
+    if !state.has_clone {
+        return Ok(member);
+    }
+    let (host, file) = (&state.host, quote(&recovery.workspace.file.to_string_lossy()));
+    Err(Failure::new(Reason::Unsafe, format!("{host} already runs a temporary instance")).hint(format!(
+        "if it is not needed, run `hacluster --file {file} exec --on {host} -- systemctl stop postgres-beside`"
+    )))
+}
+
+/// Replaces the database `name`. `fields` are the arguments of the import agent's `begin_load`.
+async fn load(
+    exporter: &mut HostAgent,
+    import: &mut ImportSession<'_>,
+    name: &str,
+    fields: Value,
+    stops: &mut StopSignals,
+) -> Result<Exit, Failure> {
+    let (ui, target) = (import.ui, import.workspace);
+    let _lock = checkout::lock_cluster(ui, target, &import.links, "import").await?;
+    let entry = HistoryEntry::start(ui, target, format!("import backup --into {name}"));
     let result = tokio::select! {
-        result = relay(ui, &mut recovery.members.agents[member], &mut import.agent, fields) => result.map(|()| Exit::Clean),
-        () = wait_for_signals(&mut stops, 1) => Ok(Exit::Interrupted),
+        result = relay(ui, exporter, &mut import.agent, fields) => result.map(|()| Exit::Clean),
+        () = wait_for_signals(stops, 1) => Ok(Exit::Interrupted),
     };
     let exit = entry.finish_with_exit(result)?;
     if exit == Exit::Clean {

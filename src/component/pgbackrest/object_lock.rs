@@ -28,7 +28,8 @@ pub(crate) fn lock_period(inventory: &Inventory) -> Vec<Problem> {
     let offsite = text("backup.offsite");
     if !inventory.has_built_in("backup") || (text("backup.repository") != Some("s3") && offsite.is_none()) {
         let message = format!("`{KEY}` protects the backups of PostgreSQL, but none are in this bucket");
-        let help = "write repository = \"s3\" or offsite = \"daily\" in [backup], or remove this key";
+        let help =
+            "remove the line, or store the backups in this bucket with `repository` or `offsite` in [backup]";
         return vec![inventory.problem(CODE, KEY, message).help(help)];
     }
     let gap: Option<u32> = text("backup.full").into_iter().chain(offsite).map(longest_gap_days).sum();

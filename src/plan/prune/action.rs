@@ -123,13 +123,7 @@ fn orphan_action(
         Kind::Package(package) if may_be_loaded(desired, host, entry, &package.name) => {
             OrphanAction::Forget("stored data may still depend on this package".to_owned())
         }
-        // A playbook that has moved on to another version, whose programs cannot read the old data.
-        Kind::Package(_)
-            if kept.with_directories.contains(entry.playbook())
-                && desired.resources_on(host).any(|resource| resource.playbook == entry.playbook()) =>
-        {
-            OrphanAction::Keep(format!("data that is being kept may need it; {}", destroy_hint(desired)))
-        }
+        Kind::Package(_) if has_left_data(desired, host, entry, kept) => keep_for_data(desired),
         Kind::User(user) if kept.owners.contains(user.name.as_str()) => keep_data_owner(desired),
         Kind::Group(group) if kept.owners.contains(group.name.as_str()) => keep_data_owner(desired),
         Kind::Sysctl(_) if owned.was.is_none() => {
@@ -143,6 +137,21 @@ fn orphan_action(
 fn may_be_loaded(desired: &DesiredState<'_>, host: &str, entry: &OrphanEntry<'_>, package: &str) -> bool {
     desired.resources_on(host).any(|resource| resource.playbook == entry.playbook())
         && desired.resources_on(host).any(|resource| resource.kind.manage().may_load_package(package))
+}
+
+/// Returns whether the entry's playbook has moved on to another version, whose programs cannot read the kept data.
+fn has_left_data(
+    desired: &DesiredState<'_>,
+    host: &str,
+    entry: &OrphanEntry<'_>,
+    kept: &DataRetention<'_>,
+) -> bool {
+    kept.with_directories.contains(entry.playbook())
+        && desired.resources_on(host).any(|resource| resource.playbook == entry.playbook())
+}
+
+fn keep_for_data(desired: &DesiredState<'_>) -> OrphanAction {
+    OrphanAction::Keep(format!("data that is being kept may need it; {}", destroy_hint(desired)))
 }
 
 fn keep_data_owner(desired: &DesiredState<'_>) -> OrphanAction {

@@ -150,16 +150,8 @@ impl Switch {
         );
         let replicas = rejoin(session.members.others(self.member).collect(), fields);
         let backup = async {
-            Some(
-                session
-                    .locked
-                    .as_ref()
-                    .filter(|_| takes_backup)?
-                    .run_checked(&backup_host, &script, BACKUP_TIMEOUT)
-                    .await
-                    .err()?
-                    .cause,
-            )
+            let hosts = session.locked.as_ref().filter(|_| takes_backup)?;
+            Some(hosts.run_checked(&backup_host, &script, BACKUP_TIMEOUT).await.err()?.cause)
         };
         let (replicas, backup_error) = join(replicas, backup).await;
         let rejoined = replicas.iter().filter(|result| result.is_ok()).count();

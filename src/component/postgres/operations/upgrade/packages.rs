@@ -27,6 +27,6 @@ pub(crate) async fn install(workspace: &Workspace, hosts: &LockedHosts) -> Resul
             .run_checked(host, &Package::install_script(&packages, &[]).standalone(proxy), SCRIPT_TIMEOUT)
             .await
     };
-    try_join_all(workspace.names_with_role("patroni").into_iter().map(|host| install_on(host))).await?;
+    try_join_all(workspace.names_with_role("patroni").into_iter().map(install_on)).await?;
     Ok(())
 }

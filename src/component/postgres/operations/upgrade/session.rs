@@ -156,9 +156,9 @@ impl<'a> UpgradeSession<'a> {
         let progress = TaskProgress::start(self.ui, "replicas", "upgrade");
         let copies =
             self.replicas().map(|agent| agent.call_with_progress::<()>("follow", fields.clone(), &progress));
-        let copied: Result<(), Failure> = join_all(copies).await.into_iter().collect();
+        let result: Result<(), Failure> = join_all(copies).await.into_iter().collect();
         progress.finish();
-        copied?;
+        result?;
         self.call("prepare_switch", json!({ "replicas": addresses.keys().collect::<Vec<_>>() })).await
     }
 
