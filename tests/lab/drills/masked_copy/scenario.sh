@@ -68,10 +68,10 @@ interrupted() {
 repository() { lab enter node1 find /srv/backups/postgres -type f -path '*/backup/*' -exec sha256sum {} + | sort; }
 
 copy() {
-    repository >repository
-    [[ -s repository ]]
+    repository >checksums
+    [[ -s checksums ]]
     "${COPY[@]}" --at "$(<earlier)" >&2
-    repository | cmp - repository
+    repository | cmp - checksums
     databases 'postgres shop'
     is "select count(*), count(distinct name) from orders join customers on buyer = email and email ~ '@example.org$'" '200000|1000'
     is 'select min(total) from orders' -1
