@@ -126,7 +126,7 @@ pub(crate) fn incompatible_settings(inventory: &Inventory) -> Vec<Problem> {
     for path in ["vip.database", "vip.ingress", "vip.edge", "vip.kubernetes", "metallb.pool"] {
         reject(
             path,
-            "remove the line, because a VIP requires ARP; [haproxy] routes to the primary without one",
+            "remove the line, because a VIP requires ARP; [haproxy] routes to the primary without one. An overlay with `management_subnet` allows VIPs",
         );
     }
     reject(
@@ -162,7 +162,7 @@ pub(crate) fn tailscale_subnet(inventory: &Inventory) -> Vec<Problem> {
     }
     let problem =
         inventory.problem(CODE, "network.subnet", format!("Tailscale assigns no addresses in {subnet}"));
-    vec![problem.help(format!("use the subnet {tailnet}, and move each node's LAN address to `ssh_host`"))]
+    vec![problem.help(format!("use the subnet {tailnet}, and move each node's LAN address to `ssh_host`; an overlay beside the LAN needs `tailscale.management_subnet`"))]
 }
 
 /// Returns the entries of a table of strings in `[wireguard]`.
