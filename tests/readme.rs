@@ -213,7 +213,7 @@ fn documented_scripts_exist() {
     }
 }
 
-/// Formats a row of the port map as `docs/guides/firewall.md` shows it, with the port numbers of
+/// Formats a row of the port map as `docs/reference/ports.md` shows it, with the port numbers of
 /// `inventory`.
 fn port_row(row: &PortRule, inventory: &Inventory) -> String {
     let who = |who: &AllowedClients| match who {
@@ -242,7 +242,7 @@ fn the_documented_port_table_matches_the_port_map() {
     let inventory = inventory::parse("cold-storage.toml", text.as_bytes()).unwrap();
     let expected: Vec<String> =
         inventory::Catalog::built_in().ports().map(|row| port_row(row, &inventory)).collect();
-    let page = read_page("docs/guides/firewall.md");
+    let page = read_page("docs/reference/ports.md");
     let (_, table) = page.split_once("| port | what listens |").unwrap();
     let found: Vec<&str> = table.lines().skip(2).take_while(|line| line.starts_with('|')).collect();
     assert!(found == expected, "the table of ports should be:\n{}", expected.join("\n"));
