@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use super::jump::JumpHost;
 use super::table::table;
-use super::time_count::Days;
+use super::time_count::{Days, Seconds};
 use super::value::Switch;
 use super::value::address::{AddressRange, Cidr};
 use super::value::choice::{Period, Scalar, choice};
@@ -250,6 +250,8 @@ table! {
         kubernetes: Option<Ipv4Addr>;
         /// VRRP router ID of the database VIP; defaults to the VIP's last octet
         virtual_router_id: Option<u32>;
+        /// interval of the check that keeps the database VIP on the primary, 1 s by default; its timeouts grow in proportion
+        check_interval: Option<Seconds>;
     }
 }
 

@@ -3,7 +3,7 @@
 use hacluster::facts::Facts;
 use hacluster::inventory::parse;
 
-use super::{Cluster, NOW, example_inventory};
+use super::{Cluster, NOW, example_inventory, lab_with};
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "one file, shown whole")]
@@ -132,6 +132,17 @@ fn the_kubernetes_api_has_its_own_vip() {
     let text = cluster.file_text("node2/file:/etc/keepalived/keepalived.conf");
     let script = text.find("vrrp_script").unwrap();
     insta::assert_snapshot!(&text[script..]);
+}
+
+#[test]
+fn the_timeouts_grow_with_the_check_interval() {
+    let cluster = lab_with("[vip]\n", "[vip]\ncheck_interval = 2\n");
+    let settings = cluster.file_text("node1/file:/etc/keepalived/keepalived.conf");
+    assert!(settings.contains("soon\"\n    interval 2\n    timeout 10\n"), "{settings}");
+    let script = cluster.file_text("node1/file:/usr/local/libexec/hacluster/pg-primary");
+    for text in ["\npatience=4\n", "|| patience=8\n", "$((now / 200 % 5))"] {
+        assert!(script.contains(text), "{text}: {script}");
+    }
 }
 
 #[test]

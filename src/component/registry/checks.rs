@@ -155,6 +155,7 @@ const RULES: &[Rule] = &[
     edge::vip,
     patroni::timing::patroni_minima,
     patroni::timing::patroni_ttl,
+    patroni::timing::vip_check_interval,
     etcd::timing,
     timing::ssh,
     jump::through_itself,

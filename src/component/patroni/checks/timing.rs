@@ -48,3 +48,20 @@ pub(crate) fn patroni_ttl(inventory: &Inventory) -> Vec<Problem> {
         format!("write ttl = {}, or remove the lines and keep the preset's 30/5/10 or 20/5/5", sum.max(20));
     vec![inventory.problem("HAC-E050", path, message).help(help)]
 }
+
+/// Checks that an unresponsive primary releases the VIP before its leader lock can expire. That takes up to five
+/// intervals: one until the next check, and four until the check times out.
+pub(crate) fn vip_check_interval(inventory: &Inventory) -> Vec<Problem> {
+    let Some(interval) = inventory.vip.check_interval.map(|time| time.0) else { return Vec::new() };
+    let [.., retry] = patroni_timings(inventory);
+    let longest = (retry.saturating_mul(2) / 5).max(1);
+    if (1..=longest).contains(&interval) {
+        return Vec::new();
+    }
+    let message = format!(
+        "`vip.check_interval` is {interval} s, but must be from 1 to {longest} s with a `retry_timeout` of {retry} s, \
+         so that an unresponsive primary releases the VIP before a failover"
+    );
+    let help = format!("write check_interval = {}", interval.clamp(1, longest));
+    vec![inventory.problem("HAC-E050", "vip.check_interval", message).help(help)]
+}
