@@ -141,6 +141,20 @@ async fn failed_verification_names_the_differing_field() {
 }
 
 #[tokio::test]
+async fn a_verification_that_times_out_once_is_repeated() {
+    let steps = r#"
+[[step]]
+name = "slow"
+[step.command]
+run       = "touch ROOT/done ROOT/busy"
+unless    = "if rm ROOT/busy; then exit 124; fi; test -e ROOT/done"
+sandboxed = false
+"#;
+    let summary = TestCluster::new(steps).run().await.unwrap();
+    assert_eq!((summary.changed, ids(&summary.failed)), (2, Vec::new()), "{summary:?}");
+}
+
+#[tokio::test]
 async fn resource_undone_by_another_step_is_reported_as_unconverged() {
     let fails = "[[step]]\nname = \"fails\"\ncommand = { run = \"false\", creates = \"ROOT/never\" }\n";
     let lab = TestCluster::new(&(STEPS.replace("echo done", "rm ROOT/one; echo done") + fails));

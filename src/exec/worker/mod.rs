@@ -387,7 +387,12 @@ impl Worker<'_> {
             return outcomes;
         }
         let (began, all_resources) = (Instant::now(), self.resources_for_final_probe(host, &verifiable));
-        if let Err(why) = self.reprobe(host, all_resources.as_ref().unwrap_or(&verifiable)).await {
+        let mut probed = self.reprobe(host, all_resources.as_ref().unwrap_or(&verifiable)).await;
+        // A service that has just started can keep a small node too busy for the probe's time limits.
+        if probed.is_ok() && verifiable.iter().any(|index| self.is_unreadable(*index, host)) {
+            probed = self.reprobe(host, &verifiable).await;
+        }
+        if let Err(why) = probed {
             let why = format!("the change was applied, but the result could not be verified: {why}");
             outcomes
                 .extend(verifiable.into_iter().map(|index| (index, Outcome::Failed { why: why.clone() })));
@@ -412,6 +417,12 @@ impl Worker<'_> {
             outcomes.push((index, outcome));
         }
         outcomes
+    }
+
+    /// Returns whether the last probe could not read a resource, as after a timeout.
+    fn is_unreadable(&self, index: usize, host: &str) -> bool {
+        let assessed = self.planner.assess(index, host, &lock(&self.observed));
+        assessed.is_ok_and(|assessment| matches!(assessment.change, Change::Unreadable(_)))
     }
 
     /// Returns all resources of `host` if probing them now can replace the final probe of the run.
