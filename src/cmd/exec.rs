@@ -69,10 +69,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
         Ok::<_, Failure>(join_all(names.iter().map(run)).await)
     });
     if has_unread_input() {
-        let other = args
-            .app
-            .as_ref()
-            .map_or_else(|| "`hacluster ssh NODE`".to_owned(), |app| format!("`hacluster app exec {app}`"));
+        let other = args.app.as_ref().map_or_else(
+            || "`hacluster ssh NODE`".to_owned(),
+            |app| format!("`hacluster app exec {app} COMMAND`"),
+        );
         ui.note(&format!("warning: `exec` does not pass standard input to the command; {other} does"));
     }
     let mut exit = Exit::Clean;
@@ -92,7 +92,10 @@ fn hosts_and_script<'w>(
         ([text], Some(_)) => words(["sh", "-c", text]),
         (several, _) => words(several.iter().map(String::as_str)),
     };
-    let Some(name) = &args.app else { return Ok((workspace.host_names(), command)) };
+    let Some(name) = &args.app else {
+        // As in a login shell, the wrappers of programs such as etcdctl take precedence.
+        return Ok((workspace.host_names(), format!("PATH=/usr/local/sbin:/usr/local/bin:$PATH\n{command}")));
+    };
     let app = Application::find(workspace, name)?;
     let script = app.exec_command(Streams::None, &command);
     Ok((app.nodes, script))

@@ -92,7 +92,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     if cli.globals.debug {
         debug_log::enable();
     }
-    let ui = Ui::new(ui_options(&cli.globals));
+    let ui = Ui::new(ui_options(&cli.globals)).with_inventory_option(inventory_option(&cli.globals));
     for message in &deprecated {
         crate::workspace::deprecations::print_for_argument(&ui, message);
     }
@@ -109,6 +109,13 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         (Err(failure), _) => Err(failure),
     };
     result.inspect_err(|failure| print_failure(&ui, failure)).unwrap_or_else(|failure| failure.exit())
+}
+
+/// Returns the `--file` option, unless a command without it would read the same inventory.
+fn inventory_option(globals: &Globals) -> Option<String> {
+    let default = std::env::var_os("HACLUSTER_FILE").unwrap_or_else(|| "cluster.toml".into());
+    let is_default = std::path::absolute(&globals.file).ok() == std::path::absolute(default).ok();
+    (!is_default).then(|| format!("--file {}", crate::base::shell::quote(&globals.file.to_string_lossy())))
 }
 
 fn ui_options(globals: &Globals) -> UiOptions {
@@ -192,5 +199,11 @@ fn print_failure(ui: &Ui, failure: &Failure) {
         }
         return;
     }
-    ui.print_error(&failure.text(ui.error_paint()));
+    let completed = Failure {
+        reason: failure.reason,
+        message: ui.complete_commands(&failure.message),
+        problems: failure.problems.clone(),
+        hints: failure.hints.iter().map(|hint| ui.complete_commands(hint)).collect(),
+    };
+    ui.print_error(&completed.text(ui.error_paint()));
 }

@@ -109,7 +109,8 @@ fn requested_text(ui: &Ui, report: &PlanReport, args: &PlanArgs) -> String {
 fn describe_written_files(args: &PlanArgs) -> String {
     let page = |path: &PathBuf| format!("Wrote the HTML report to {}.\n", path.display());
     let plan = |path: &PathBuf| {
-        format!("Saved the plan to {0}. Apply it with `hacluster apply {0}`.\n", path.display())
+        let argument = crate::base::shell::quote(&path.to_string_lossy());
+        format!("Saved the plan to {}. Apply it with `hacluster apply {argument}`.\n", path.display())
     };
     args.html.iter().map(page).chain(args.out.iter().map(plan)).collect()
 }

@@ -27,7 +27,7 @@ impl LiteralSecret {
         }
         if schema.keys(&self.table).iter().any(|key| key.name == self.key && key.expects.contains("://")) {
             return format!(
-                "write {} = \"secret://name\"; store the value with `hacluster secrets`",
+                "write {} = \"secret://name\"; store the value with `hacluster secrets set name`",
                 self.key
             );
         }
@@ -37,7 +37,7 @@ impl LiteralSecret {
             keys.iter().find(|key| Some(key.name) == intended && key.expects.contains("secret://"))
         {
             return format!(
-                "replace the line with {} = \"secret://name\"; store the value with `hacluster secrets`",
+                "replace the line with {} = \"secret://name\"; store the value with `hacluster secrets set name`",
                 key.name
             );
         }

@@ -53,9 +53,13 @@ impl ActivityTracker {
         self.0.get(host).map(describe_activity)
     }
 
-    /// Describes the activity of each busy host, such as `node1: packages`.
-    pub(super) fn describe_all(&self) -> impl Iterator<Item = String> {
-        self.0.iter().map(|(host, work)| format!("{host}: {}", describe_activity(work)))
+    /// Lists the busy hosts with their progress messages, as in `busy: node1 (patroni, 12 of 125), node2`.
+    pub(super) fn describe_busy_hosts(&self) -> Option<String> {
+        let describe = |(host, work): (&String, &HostActivity)| {
+            work.progress.as_ref().map_or_else(|| host.clone(), |progress| format!("{host} ({progress})"))
+        };
+        let hosts: Vec<String> = self.0.iter().map(describe).collect();
+        (!hosts.is_empty()).then(|| format!("busy: {}", hosts.join(", ")))
     }
 }
 
@@ -76,8 +80,8 @@ mod tests {
     fn uploads_before_a_batch_are_reported() {
         let mut busy = ActivityTracker::default();
         busy.record(&Event::Progress { host: "n1".into(), what: "receives k3s, 3 of 99 MiB".into() });
-        assert_eq!(busy.describe_all().collect::<Vec<_>>(), ["n1: receives k3s, 3 of 99 MiB"]);
+        assert_eq!(busy.describe_host("n1").unwrap(), "receives k3s, 3 of 99 MiB");
         busy.record(&Event::BatchStarted { host: "n1".into(), steps: vec!["download:k3s".into()] });
-        assert_eq!(busy.describe_all().collect::<Vec<_>>(), ["n1: download:k3s"]);
+        assert_eq!(busy.describe_host("n1").unwrap(), "download:k3s");
     }
 }

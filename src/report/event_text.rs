@@ -38,8 +38,10 @@ fn describe_event(event: &Event, verbosity: Verbosity, paint: OutputStyle) -> Op
         }
         Event::Resumed { run, step } => {
             format!(
-                "Run {} was interrupted at {}; resuming from there",
+                "Run {} was interrupted {}{}; resuming from there",
                 sanitize_line(run),
+                // The position is a list of ids, or a phrase.
+                if step.contains('/') { "at " } else { "" },
                 sanitize_line(step)
             )
         }

@@ -47,6 +47,7 @@ pub mod plan_page;
 mod plan_overview;
 mod plan_text;
 pub mod problems;
+mod printed_commands;
 pub mod run;
 pub mod section;
 mod service;

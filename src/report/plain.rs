@@ -26,8 +26,9 @@ struct HeartbeatState {
     activity: ActivityTracker,
     /// What the run is waiting for, and its last observed state.
     current_wait: Option<(String, String)>,
-    /// The most recently completed action, which the heartbeat shows while no host is busy.
-    last_completed: String,
+    /// The number of steps that have ended, and of those that the plan announced.
+    ended: usize,
+    planned: usize,
     is_running: bool,
 }
 
@@ -37,7 +38,8 @@ impl PlainReporter {
             start: Instant::now(),
             activity: ActivityTracker::default(),
             current_wait: None,
-            last_completed: "the lock was acquired".to_owned(),
+            ended: 0,
+            planned: 0,
             is_running: false,
         };
         Arc::new(Self { detail, paint, state: Mutex::new(state) })
@@ -78,14 +80,15 @@ impl HeartbeatState {
     fn record(&mut self, event: &Event) {
         self.activity.record(event);
         match event {
-            Event::RunStarted { .. } => {
+            Event::RunStarted { total, .. } => {
+                (self.ended, self.planned) = (0, *total);
                 self.start = Instant::now();
                 self.is_running = true;
                 // The run has started, so any wait that was reported during planning has ended.
                 self.current_wait = None;
             }
-            Event::StepEnded { host, id, .. } => {
-                self.last_completed = format!("{id} finished");
+            Event::StepEnded { host, .. } => {
+                self.ended += 1;
                 // A wait on another busy host continues. Any other wait is reported again if it does.
                 self.current_wait.take_if(|(what, _)| {
                     let waiting_host = what.rsplit_once(" on ").map(|(_, name)| name);
@@ -102,19 +105,19 @@ impl HeartbeatState {
         }
     }
 
-    /// Returns a line such as `Still applying... [10s elapsed] node1: packages`, or `None` outside
-    /// a run.
+    /// Returns a line such as `Still applying... [10s elapsed] 12 of 40 steps done; busy: node1`, or `None`
+    /// outside a run.
     fn heartbeat_line(&self) -> Option<String> {
         if !self.is_running {
             return None;
         }
-        // Put the message about what the run is waiting for first, because the end of a long line is cut off.
+        // A step that was only known after apply can raise the count above the plan's.
+        let count = format!("{} of {} steps done", self.ended, self.planned.max(self.ended));
+        // The hosts come last, because the end of a long line is cut off.
         let wait = self.current_wait.iter().map(|(what, seen)| format!("waiting for {what} ({seen})"));
-        let mut activities: Vec<String> = wait.chain(self.activity.describe_all()).collect();
-        if activities.is_empty() {
-            activities.push(format!("refreshing facts after {}", self.last_completed));
-        }
-        let description = super::sanitize::sanitize_line(&activities.join("; "));
+        let parts: Vec<String> =
+            [count].into_iter().chain(wait).chain(self.activity.describe_busy_hosts()).collect();
+        let description = super::sanitize::sanitize_line(&parts.join("; "));
         Some(format!("Still applying... [{}s elapsed] {description}", self.start.elapsed().as_secs()))
     }
 }
@@ -145,12 +148,12 @@ mod tests {
     }
 
     #[test]
-    fn heartbeat_lists_the_work_in_progress() {
+    fn heartbeat_counts_the_steps() {
         let plain = PlainReporter::new(Verbosity { verbose: false }, OutputStyle::default());
         assert_eq!(plain.state().heartbeat_line(), None);
         plain.state().record(&Event::waiting("the network", "who has 10.0.0.9?"));
         plain.state().record(&Event::RunStarted { run: "r1".into(), total: 2 });
-        let line = "Still applying... [0s elapsed] refreshing facts after the lock was acquired";
+        let line = "Still applying... [0s elapsed] 0 of 2 steps done";
         assert_eq!(plain.state().heartbeat_line().as_deref(), Some(line));
         let batch =
             |host: &str| Event::BatchStarted { host: host.into(), steps: vec![format!("{host}/package:a")] };
@@ -158,13 +161,20 @@ mod tests {
             Event::RunStarted { run: "r1".into(), total: 2 },
             batch("n1"),
             batch("n2"),
+            Event::StepEnded {
+                host: "n3".into(),
+                id: "n3/file:b".into(),
+                outcome: Outcome::Changed,
+                deed: None,
+                millis: 1,
+            },
             Event::Progress { host: "n1".into(), what: "patroni, 12 of 125".into() },
             Event::waiting("etcd", "1 of 3"),
         ] {
             plain.state().record(&event);
         }
         let heartbeat = plain.state().heartbeat_line();
-        let line = "Still applying... [0s elapsed] waiting for etcd (1 of 3); n1: patroni, 12 of 125 (package:a); n2: package:a";
+        let line = "Still applying... [0s elapsed] 1 of 2 steps done; waiting for etcd (1 of 3); busy: n1 (patroni, 12 of 125), n2";
         assert_eq!(heartbeat.as_deref(), Some(line));
         (3..64).for_each(|number| plain.state().record(&batch(&format!("n{number}"))));
         assert_eq!(plain.heartbeat().unwrap().chars().count(), 159);

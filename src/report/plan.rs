@@ -46,6 +46,9 @@ pub struct PlannedAction {
     pub lines: Option<usize>,
     /// The diff of a file's content, with secrets masked.
     pub diff: Option<String>,
+    /// Whether the action updates one of hacluster's own scripts, whose diff the text shows only on request.
+    #[serde(skip)]
+    pub is_built_in_script: bool,
 }
 
 impl PlannedAction {

@@ -21,6 +21,8 @@ pub(super) struct PlanEntry<'a> {
     pub(super) fields: Vec<String>,
     /// The number of lines of a new file. It is set only in verbose mode.
     lines: Option<usize>,
+    /// The diff that the text displays.
+    diff: Option<&'a str>,
 }
 
 impl<'a> PlanEntry<'a> {
@@ -33,6 +35,7 @@ impl<'a> PlanEntry<'a> {
             reason: replace_host_name(&action.reason, &action.host),
             fields: fields.map(|field| field_text(action.sign, field)).collect(),
             lines: action.lines.filter(|_| verbose),
+            diff: action.diff.as_deref().filter(|_| verbose || !action.is_built_in_script),
         }
     }
 
@@ -95,7 +98,7 @@ impl<'a> PlanEntry<'a> {
         for field in &self.fields {
             push_line(&mut text, &format!("      {field}"));
         }
-        for line in action.diff.as_deref().unwrap_or_default().lines() {
+        for line in self.diff.unwrap_or_default().lines() {
             push_line(&mut text, &format!("      {}", color_diff_line(&sanitize_text(line), paint)));
         }
         text

@@ -137,13 +137,13 @@ impl PlanReport {
         groups.map(row).collect()
     }
 
-    /// Renders the short form of the plan: the overview table, the unreachable hosts, the effects
-    /// on the cluster and the summary.
+    /// Renders the short form of the plan: the effects on the cluster, the overview table, the
+    /// unreachable hosts and the summary.
     pub fn short_text(&self, paint: OutputStyle) -> String {
         let rows = self.overview_rows();
-        let mut text = String::new();
+        let mut text = self.effects_text(paint);
         if !rows.is_empty() {
-            text = format!("\n{}", format_table(&["COMPONENT", "NODES", "SERVICES", "CHANGES"], &rows));
+            text += &format!("\n{}", format_table(&["COMPONENT", "NODES", "SERVICES", "CHANGES"], &rows));
         }
         for deferred in &self.deferred {
             text += &format!(
@@ -153,7 +153,6 @@ impl PlanReport {
                 deferred.kind.singular_phrase()
             );
         }
-        text += &self.effects_text(paint);
         if !text.is_empty() {
             text.push('\n');
         }

@@ -12,9 +12,9 @@ use super::ui::OutputStyle;
 const MAX_NAMED_HOSTS: usize = 6;
 
 impl PlanReport {
-    /// Renders the full plan.
+    /// Renders the full plan, starting with its impact on the cluster.
     pub fn text(&self, paint: OutputStyle, verbose: bool) -> String {
-        let mut text = String::new();
+        let mut text = self.effects_text(paint);
         for (playbook, actions) in self.by_playbook() {
             let title = sanitize_line(self.title(playbook));
             push_line(&mut text, &format!("\n{} {title}", paint.bold(&format!("{playbook}:"))));
@@ -23,8 +23,10 @@ impl PlanReport {
         if text.contains(HOST_PLACEHOLDER) {
             push_line(&mut text, &format!("\n{HOST_PLACEHOLDER} stands for the name of each node."));
         }
+        if !verbose && self.actions.iter().any(|action| action.is_built_in_script && action.diff.is_some()) {
+            push_line(&mut text, "\nThe diffs of built-in scripts are hidden; --verbose shows them.");
+        }
         text.push_str(&paint.wrap(&self.deferred_text(paint)));
-        text.push_str(&self.effects_text(paint));
         text.push_str(&domain_table(&self.domains));
         if verbose {
             text.push_str(&self.unselected_text());

@@ -80,6 +80,8 @@ pub struct ClusterStatus {
     pub unreachable: Vec<(String, String)>,
     /// The kind of failure for each unreachable host.
     pub absence: BTreeMap<String, UnreachableKind>,
+    /// A node on which a run holds the lock or has left a step running, with a description of that run.
+    pub run_in_progress: Option<String>,
 }
 
 impl ClusterStatus {
@@ -210,6 +212,11 @@ impl ClusterStatus {
         push_line(&mut text, &format!("\n{}: {health}{suffix}", self.cluster));
         for problem in self.troubles.iter().chain(&self.unknown) {
             push_line(&mut text, &format!("  {}", sanitize_line(problem)));
+        }
+        if let Some(run) = &self.run_in_progress {
+            let note =
+                format!("A run is in progress on {}, so this state may be temporary.", sanitize_line(run));
+            push_line(&mut text, &format!("\n{}", paint.yellow(&note)));
         }
         text
     }

@@ -35,7 +35,7 @@ pub(super) fn verify_host_certificate(
     if !names.iter().any(|name| host_pattern::matches(name, host)) {
         let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
         return Err(format!(
-            "is not valid for {host} (principals: {names}); sign it with `ssh-keygen -h -n {host}`"
+            "is not valid for {host} (principals: {names}); sign it with `ssh-keygen -s CA_KEY -I {host} -h -n {host} HOST_KEY.pub`"
         ));
     }
     check_validity_period(presented, now)

@@ -43,7 +43,9 @@ fn host_certificate_is_checked_for_ca_type_name_and_validity() {
         fingerprint(key(STRANGER_SEED).public_key().key_data())
     );
     let names = |names: &str| {
-        format!("is not valid for {HOST} (principals: {names}); sign it with `ssh-keygen -h -n {HOST}`")
+        format!(
+            "is not valid for {HOST} (principals: {names}); sign it with `ssh-keygen -s CA_KEY -I {HOST} -h -n {HOST} HOST_KEY.pub`"
+        )
     };
     let user = sign(CA_SEED, CertType::User, &[HOST], None);
     let with_option = sign(CA_SEED, CertType::Host, &[HOST], Some("force-command"));

@@ -266,8 +266,8 @@ fn without_placeholders(text: &str, alert: &Alert) -> String {
     let (mut done, mut is_skipped) = (parts.next().unwrap().to_owned(), false);
     for (action, rest) in parts.map(|part| part.split_once(" }}").unwrap()) {
         let word = match action.split(' ').collect::<Vec<_>>()[..] {
-            [keyword @ ("if" | "else" | "end"), ..] => {
-                is_skipped = keyword == "if";
+            [keyword @ ("if" | "with" | "else" | "end"), ..] => {
+                is_skipped = matches!(keyword, "if" | "with");
                 ""
             }
             ["template", "\"nodes\"", ..] | ["$externalLabels.replica"] | ["or", "$labels.node", _] => "NODE",
@@ -276,6 +276,7 @@ fn without_placeholders(text: &str, alert: &Alert) -> String {
             }
             ["template", ..] => "",
             [.., "$value"] => "N",
+            ["$labels.vip"] => "NAME",
             _ => &action.rsplit('.').next().unwrap().to_uppercase(),
         };
         if !is_skipped {

@@ -31,7 +31,7 @@ pub(super) fn exec(ui: &Ui, workspace: &Workspace, args: &ContainerArgs) -> Resu
 pub(super) fn run(ui: &Ui, workspace: &Workspace, args: &ContainerArgs) -> Result<Exit, Failure> {
     let app = Application::find(workspace, &args.app.name)?;
     if app.runtime == Runtime::Nomad {
-        let hint = format!("use a running container with `hacluster app exec {}`", app.name());
+        let hint = format!("use a running container with `hacluster app exec {} COMMAND`", app.name());
         return Err(Failure::new(Reason::Usage, "`app run` is not available on Nomad").hint(hint));
     }
     let (node, command) = block_on(async {

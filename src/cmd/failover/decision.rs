@@ -50,7 +50,7 @@ impl<'a> FailoverSurvey<'a> {
             self.require_no_leader()?;
         }
         let target = self.choose_target(args)?;
-        self.require_powered_off(target, &args.powered_off)?;
+        self.require_powered_off(target, args)?;
         let (etcd_host, etcd_member) = self.choose_etcd_member(target)?;
         let replicas = self.positions.keys().copied().filter(|name| *name != target).collect();
         let lost = self.lost.keys().copied().collect();
@@ -73,7 +73,8 @@ impl<'a> FailoverSurvey<'a> {
         })
     }
 
-    fn require_powered_off(&self, target: &str, confirmed: &[String]) -> Result<(), Failure> {
+    fn require_powered_off(&self, target: &str, args: &FailoverArgs) -> Result<(), Failure> {
+        let confirmed = &args.powered_off;
         if let Some(host) = self.survivors.iter().find(|host| confirmed.contains(&host.name)) {
             return Err(refusal(&format!("{} is reachable, but --powered-off names it", host.name))
                 .hint("remove the node from --powered-off"));
@@ -88,9 +89,10 @@ impl<'a> FailoverSurvey<'a> {
         let names: Vec<&str> = self.lost.keys().copied().collect();
         Err(refusal("an unreachable node may still be running, which could result in two primaries").hint(
             format!(
-                "power off {}, then run `hacluster failover {target} --powered-off {}`",
+                "power off {}, then run `hacluster failover {target} --powered-off {}{}`",
                 names.join(" and "),
-                names.join(",")
+                names.join(","),
+                if args.accept_data_loss { " --accept-data-loss" } else { "" }
             ),
         ))
     }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use super::hosts;
 use crate::base::replace::replace_file;
+use crate::base::shell::quote;
 use crate::base::span::Source;
 use crate::cmd::hosts::args::HostsCommand;
 use crate::cmd::node::args::AddArgs;
@@ -119,9 +120,13 @@ fn add_even_votes_hint(failure: Failure, args: &AddArgs) -> Failure {
     if !has_even_votes || args.role.iter().any(|role| role == "-etcd") {
         return failure;
     }
-    let ssh_host = args.ssh_host.as_ref().map(|host| format!(" --ssh-host {host}")).unwrap_or_default();
+    let options: String = (args.ssh_host.iter().map(|host| format!(" --ssh-host {}", quote(host))))
+        .chain(args.fingerprint.iter().map(|fingerprint| format!(" --fingerprint {}", quote(fingerprint))))
+        .chain(args.accept_new.then(|| " --accept-new".to_owned()))
+        .chain(args.role.iter().map(|role| format!(" --role={}", quote(role))))
+        .collect();
     failure.hint(format!(
-        "to add the node without an etcd member, run `hacluster node add {} {}{ssh_host} --role=-etcd`",
+        "to add the node without an etcd member, run `hacluster node add {} {}{options} --role=-etcd`",
         args.name, args.address
     ))
 }

@@ -2,6 +2,7 @@
 //! redacted here, before the report is rendered.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use super::blame::ChangeExplainer;
@@ -13,7 +14,7 @@ use super::redacted_fields::redact_field;
 use super::snapshot::{FetchedContents, PlanSnapshot};
 use crate::component::postgres::systems::SystemCompatibility;
 use crate::component::registry::sections::fault_tolerance;
-use crate::plan::{Assessment, CURRENT_AFTER_PREFIX, ForeignStatus};
+use crate::plan::{Assessment, CURRENT_AFTER_PREFIX, ChangeCause, ForeignStatus, change_cause};
 use crate::playbook::expand::experimental_programs;
 use crate::playbook::resource::{
     Block, Change, FieldChange, Kind, is_sensitive_field, parse_pending_action, parse_pending_reason,
@@ -130,7 +131,26 @@ impl<'a> PlanReportBuilder<'a> {
                 .collect(),
             lines: text.filter(|_| sign == ActionKind::Add).map(|text| text.lines().count()),
             diff: self.diff(assessment, sign),
+            is_built_in_script: sign == ActionKind::Change && self.is_built_in_script(assessment),
         }
+    }
+
+    /// Returns whether the resource is a script from a built-in playbook and template that has not been edited on
+    /// its host. The diff of an edited script shows what `apply` will overwrite.
+    fn is_built_in_script(&self, assessment: &Assessment) -> bool {
+        let resource = &self.workspace.resources[assessment.index];
+        let Kind::File(file) = &resource.kind else { return false };
+        let Some((path, text)) = assessment.kind.path_and_content() else { return false };
+        let is_script = text.expose().starts_with("#!")
+            || Path::new(path)
+                .extension()
+                .is_some_and(|ending| ["py", "pl", "sh"].iter().any(|known| ending == *known));
+        let is_overridden = |name: &str| self.workspace.renderer.overrides().any(|(other, _)| other == name);
+        is_script
+            && resource.location.source.is_built_in
+            && file.template.as_deref().is_some_and(|name| !is_overridden(name))
+            && change_cause(assessment, self.snapshot.observed.ledger(&assessment.host))
+                == ChangeCause::Pending
     }
 
     /// Returns the field as it is displayed. A password is replaced by a description, so that its

@@ -43,7 +43,7 @@ pub(super) async fn restore(
         &json!({ "type": "restored_beside", "host": host, "port": port, "target": resolved.argument }),
     )?;
     let is_root = session.workspace.hosts.iter().any(|node| node.name == host && node.ssh_user == "root");
-    let as_postgres = if is_root { "runuser -u postgres --" } else { "sudo -u postgres" };
+    let as_postgres = if is_root { "runuser -u postgres --" } else { "sudo runuser -u postgres --" };
     // Through a pipe, psql would commit the first part of a dump that fails.
     session.ui.print_success(&format!(
         "{host} runs a copy of the data at {target}.\nTo copy a dropped table back:\n  \

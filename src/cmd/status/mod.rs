@@ -88,7 +88,11 @@ pub(super) fn complete_status(
     observed: &ObservedState,
     endpoints: Vec<EndpointStatus>,
 ) -> ClusterStatus {
-    let mut status = ClusterStatus { endpoints, ..build_status(workspace, observed) };
+    let mut status = ClusterStatus {
+        endpoints,
+        run_in_progress: super::lock::run_in_progress(observed),
+        ..build_status(workspace, observed)
+    };
     // A stalled service stops accepting connections once its listen queue is full.
     let slow_hosts: Vec<String> =
         timed_out_checks(observed, &status).map(|(host, _)| host.to_owned()).collect();
@@ -110,7 +114,7 @@ pub(super) fn exit_and_text(ui: &Ui, status: &ClusterStatus, reached: Exit) -> (
     let known = if status.unknown.is_empty() { Exit::Clean } else { Exit::Unreachable };
     let exit = health.max(known).max(reached);
     let is_suppressed = exit == Exit::Clean && ui.is_quiet();
-    (exit, if is_suppressed { String::new() } else { status.text(ui.paint()) })
+    (exit, if is_suppressed { String::new() } else { ui.complete_commands(&status.text(ui.paint())) })
 }
 
 /// Returns the facts to probe on each host for group health and pending restarts. Every probe also

@@ -218,6 +218,10 @@ async fn run_in_progress_is_reported() {
     ];
     let observed = observe(&workspace, &fake_probers(&hosts), false, &()).await.unwrap();
     assert_eq!(run_in_progress(&observed), Some("n2 (me on laptop, run r1, process 7, for 0 s)".to_owned()));
+    let status = crate::cmd::status::complete_status(&workspace, &observed, Vec::new());
+    assert_eq!(status.json()["run_in_progress"], "n2 (me on laptop, run r1, process 7, for 0 s)");
+    let text = status.text(crate::report::ui::OutputStyle::default());
+    assert!(text.contains("A run is in progress on n2 (me on laptop"), "{text}");
 }
 
 #[tokio::test]

@@ -99,6 +99,21 @@ async fn each_change_has_a_reason_and_shows_no_secret() {
 }
 
 #[tokio::test]
+async fn only_the_diffs_of_built_in_scripts_need_verbose() {
+    let project = TestProject::new().with_secrets();
+    let hosts =
+        ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&project.workspace(), name), &[])));
+    std::fs::write(project.file().with_file_name("templates/own/route.j2"), "#!/bin/sh\nnew line\n").unwrap();
+    let (_, mut report) = plan(&project, &fake_probers(&hosts)).await;
+    assert!(text(&project, &report).contains("+new line"), "the user's own script is shown");
+    report.actions.iter_mut().for_each(|action| action.is_built_in_script = true);
+    let brief = text(&project, &report);
+    assert!(!brief.contains("+new line") && brief.contains("--verbose shows them"), "{brief}");
+    assert!(report.text(OutputStyle::default(), true).contains("+new line"));
+    assert!(report.json().iter().any(|line| line["diff"].to_string().contains("+new line")));
+}
+
+#[tokio::test]
 async fn unreachable_host_defers_only_its_own_steps() {
     let project = TestProject::new().with_secrets();
     let bare = fake_host_with(&converged_sections(&project.workspace(), "n1"), &[("packages", "")]);
@@ -107,6 +122,9 @@ async fn unreachable_host_defers_only_its_own_steps() {
     assert_eq!(reachability_exit(&snapshot.observed), Exit::Unreachable);
     insta::assert_snapshot!(text(&project, &report), @r#"
 
+    Impact on the cluster:
+      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
+
     base: what every host has
       + package:curl, on n1 (drift: changed outside hacluster)
       ? command:guarded, on n1 (known after n1/phase:packages)
@@ -114,9 +132,6 @@ async fn unreachable_host_defers_only_its_own_steps() {
     ! n2 is unreachable: 4 steps deferred
         n2: the connection was lost while a script was running: its outcome is unknown, so check the state of the host
         cluster.toml:14: address = "10.0.0.12"
-
-    Impact on the cluster:
-      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
 
     playbook base comes from playbooks/base.toml.
 

@@ -26,12 +26,12 @@ async fn short_plan_groups_hosts_with_the_same_changes() {
     let (_, other) = plan(&project, &fake_probers(&hosts)).await;
     insta::assert_snapshot!(other.short_text(OutputStyle::default()), @"
 
+    Impact on the cluster:
+      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
+
     COMPONENT  NODES  SERVICES         CHANGES
     base       n2     router restarts  ~ file:/etc/route
     base       n1     router restarts  1 to add, 2 to change, 1 known after apply
-
-    Impact on the cluster:
-      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
 
     Plan: 1 to add, 4 to change, 0 to remove. 1 known after apply. (0.4 s, 2 nodes)
     ");
@@ -39,13 +39,13 @@ async fn short_plan_groups_hosts_with_the_same_changes() {
         plan(&project, &fake_probers(&[hosts[0].clone(), ("n2", disconnecting_host())])).await;
     insta::assert_snapshot!(with_unreachable.short_text(OutputStyle::default()), @"
 
+    Impact on the cluster:
+      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
+
     COMPONENT  NODES  SERVICES         CHANGES
     base       n1     router restarts  1 to add, 2 to change, 1 known after apply
 
     ! n2 is unreachable
-
-    Impact on the cluster:
-      it is unknown whether apt removes packages on n1, because apt's simulation did not finish.
 
     Plan: 1 to add, 2 to change, 0 to remove. 1 known after apply. (0.4 s, 1 node)
     ");

@@ -193,7 +193,7 @@ fn each_problem_is_reported() {
             fact.alarms = vec!["NOSPACE".to_owned()];
         }
     };
-    assert!(problems(full).starts_with("etcd rejects writes (alarm NOSPACE): free space with `etcdctl"));
+    assert!(problems(full).starts_with("etcd rejects writes (alarm NOSPACE): as root on an etcd node, free"));
     let fresh = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
         for facts in all.values_mut() {
             *facts = Facts::default();

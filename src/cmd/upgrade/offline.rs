@@ -178,10 +178,10 @@ async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
     let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "upgrade").await?;
     hosts.run_checked(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(|error| {
         let hint =
-            "queries are slow until you run `vacuumdb --all --analyze-in-stages` on the primary, as postgres";
+            format!("queries are slow until you run `hacluster exec --on {leader} --timeout 12h -- runuser -u postgres -- vacuumdb --all --analyze-in-stages`");
         Failure::new(Reason::Host, format!("PostgreSQL is running, but ANALYZE did not start on {error}"))
             .hint(hint)
     })?;
-    ui.print_success("ANALYZE is running in the background; see `journalctl -u hacluster-analyze`.\n")?;
+    ui.print_success(&format!("ANALYZE is running in the background; see `hacluster exec --on {leader} -- journalctl -u hacluster-analyze`.\n"))?;
     Ok(())
 }

@@ -27,7 +27,8 @@ impl RenderedTemplate {
         let mut message = problem.message;
         if found.is_none() {
             let number = self.source.line_column(start).0;
-            message += &format!(" (line {number} of the output of `hacluster render {}`)", self.name);
+            message +=
+                &format!(" (line {number} of the output of `hacluster render {} --on NODE`)", self.name);
         }
         let SourceLocation { source, span } = found.unwrap_or_else(|| file.clone());
         Problem { message, source, labels: vec![(span, String::new())], ..problem }

@@ -255,7 +255,7 @@ fn describe_sequence(
     let order = order.join(", then ");
     let mut lines = vec![format!("{headline}, one member at a time with a health check after each: {order}")];
     let address = resources.iter().find_map(|r| r.setting("vip", "database"));
-    lines.extend(steps.iter().filter_map(|current| describe_downtime(current, address.as_deref())));
+    lines.extend(steps.iter().filter_map(|current| describe_downtime(current, address.as_deref(), view)));
     let patroni = &view.services.patroni;
     let is_healthy =
         |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health == Health::Healthy;
@@ -286,17 +286,24 @@ fn describe_step(current: &RestartStep, next: Option<&RestartStep>, view: &View)
         RestartStep::Handover(Handover { operation, from, to, .. }) => {
             let restarts_next = matches!(next, Some(RestartStep::Restart(host)) if view.services.patroni.member_name(host) == from);
             let suffix = if restarts_next { String::new() } else { format!(", which restarts {from}") };
-            format!("a {operation} from {from} to {to}{suffix}")
+            format!("a {operation} from {from} to {}{suffix}", describe_target(to, view))
         }
         RestartStep::Stop(reason) => format!("the rolling restart stops, because {reason}"),
     }
 }
 
+/// Names the target of a switchover if it is the only replica. Otherwise `apply` chooses the target by the
+/// replication lag at that moment.
+fn describe_target<'a>(predicted: &'a str, view: &View) -> &'a str {
+    if view.services.patroni.members.len() == 2 { predicted } else { "the best replica" }
+}
+
 /// Describes the write downtime of a step, if it has any. The durations were measured with the
 /// `restart-parameter` drill.
-fn describe_downtime(step: &RestartStep, address: Option<&str>) -> Option<String> {
+fn describe_downtime(step: &RestartStep, address: Option<&str>, view: &View) -> Option<String> {
     match step {
         RestartStep::Handover(Handover { operation, from, to, .. }) => {
+            let to = describe_target(to, view);
             let vip_note = address.map(|a| format!("{a} moves from {from} to {to}; ")).unwrap_or_default();
             Some(format!("{vip_note}writes stop for about 1 s during the {operation}"))
         }

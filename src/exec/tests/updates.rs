@@ -121,10 +121,12 @@ fn a_pinned_patroni_restarts_with_postgresql_the_leader_after_a_switchover() {
         [("unit:patroni.service".to_owned(), 4), timescaledb_restart()].into(),
         "PostgreSQL restarts with it"
     );
-    insta::assert_snapshot!(effect_starting_with(&plan, "Patroni restarts"), @"Patroni restarts for an update of patroni, and PostgreSQL with it, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, then node1");
+    insta::assert_snapshot!(effect_starting_with(&plan, "Patroni restarts"), @"Patroni restarts for an update of patroni, and PostgreSQL with it, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to the best replica, then node1");
     insta::assert_snapshot!(effect_starting_with(&plan, "packages"), @"packages are updated while their services keep running, with no automatic restart: patroni 1.0 -> 2.0 on 4 nodes, postgresql-17 1.0 -> 17.6 on 4 nodes");
     assert!(
-        plan.effects.iter().any(|effect| effect.starts_with("192.168.15.200 moves from node1 to ")),
+        plan.effects
+            .iter()
+            .any(|effect| effect.starts_with("192.168.15.200 moves from node1 to the best replica;")),
         "{:#?}",
         plan.effects
     );
@@ -141,7 +143,7 @@ fn a_pinned_postgresql_restarts_through_patroni() {
         restarts(&plan),
         [("patroni_restart:pending-restart".to_owned(), 4), timescaledb_restart()].into()
     );
-    insta::assert_snapshot!(effect_starting_with(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, which restarts node1");
+    insta::assert_snapshot!(effect_starting_with(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to the best replica, which restarts node1");
 }
 
 /// The extension's target version is known only after its package is installed.
@@ -180,7 +182,7 @@ fn etcd_members_and_guests_restart_in_order() {
     let plan = plan(&cluster, &observe_formed_cluster(&cluster));
     let found = restarts(&plan);
     assert_eq!((found.len(), found["unit:keepalived.service"]), (6, 4), "{found:?}");
-    insta::assert_snapshot!(effect_starting_with(&plan, "etcd:"), @"etcd: 10 steps for an update of etcd-server, one at a time with a health check after each, node3 last, after a move-leader to node2; member failures tolerated: 2 before, 1 during");
+    insta::assert_snapshot!(effect_starting_with(&plan, "etcd:"), @"etcd: 10 steps for an update of etcd-server, one at a time with a health check after each, node3 last, after a move-leader to another member; member failures tolerated: 2 before, 1 during");
     insta::assert_snapshot!(effect_starting_with(&plan, "keepalived"), @"keepalived.service restarts for an update of keepalived, one node at a time: nas, then node3, then node2, then node1 (node1 is the current leader)");
 }
 

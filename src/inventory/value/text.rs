@@ -238,7 +238,7 @@ fn secret_name(text: &str) -> Result<(), InvalidValue> {
             "HAC-E060",
             "contains a literal value; secrets do not belong in the inventory",
         )
-        .help("write \"secret://name\"; store the value with `hacluster secrets`"));
+        .help("write \"secret://name\"; store the value with `hacluster secrets set name`"));
     };
     only(name, |c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_./".contains(c), "a-z, 0-9 and - _ . /")
 }

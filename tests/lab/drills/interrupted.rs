@@ -93,7 +93,7 @@ fn interrupt_with_signals(stage: &mut Stage) -> Result<String> {
     ensure!(twice.status == 130, "{}", twice.describe());
     let last = stage.expect(0, &APPLY)?;
     ensure!(
-        last.combined().contains("was interrupted at"),
+        last.combined().contains("; resuming from there"),
         "the next run does not name the interrupted step: {}",
         last.describe()
     );

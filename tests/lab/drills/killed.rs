@@ -61,7 +61,7 @@ fn kill_repeatedly(stage: &mut Stage) -> Result<String> {
             ensure!(actual == expected, "{key} is {actual}, the twin has {expected} (seed {seed})");
         }
     }
-    let is_resumed = last.combined().contains("was interrupted at");
+    let is_resumed = last.combined().contains("; resuming from there");
     ensure!(is_resumed, "the last run does not report the interrupted run: {}", last.describe());
     Ok(format!(
         "{kills} times killed in {} goes, the last done in {:.1} s; each ended as the twin in {} things (seed {seed})",

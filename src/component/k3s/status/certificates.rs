@@ -45,7 +45,7 @@ struct K3sCertificate<'a> {
 impl<'a> K3sCertificate<'a> {
     fn new(host: &'a Host, path: String, not_after: u64, now: u64) -> Self {
         let renewal = if path.ends_with("-ca.crt") {
-            "rotate the CA with `k3s certificate rotate-ca`"
+            "rotate the CA with `k3s certificate rotate-ca --path DIR`, as root on a K3s server"
         } else if host.has("k3s") {
             "run `systemctl restart k3s` on the affected servers, one at a time"
         } else {

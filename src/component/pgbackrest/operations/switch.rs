@@ -74,7 +74,7 @@ impl Switch {
             Some(timeline) => tokio::select! {
                 () = self.rejoin_and_back_up(session, timeline, takes_backup) => Exit::Clean,
                 () = wait_for_signals(stops, 1) => {
-                    ui.print_error("the data is restored; check `hacluster status`, and run `hacluster reinit` for any replica that does not stream");
+                    ui.print_error("the data is restored; check `hacluster status`, and run `hacluster reinit NODE` for any replica that does not stream");
                     Exit::Interrupted
                 }
             },

@@ -120,9 +120,16 @@ impl EtcdView {
     /// Failover is impossible until the alarms are cleared.
     pub fn alarm_message(&self, title: &str) -> Option<String> {
         let alarms: Vec<&str> = self.alarms.iter().map(String::as_str).collect();
+        // hacluster's wrapper of etcdctl connects to Patroni's etcd, which may run on the same node.
+        let place = if title == "etcd" {
+            "as root on an etcd node"
+        } else {
+            "on a K3s server, with /usr/bin/etcdctl, https://127.0.0.1:2382 and the client certificate in \
+             /var/lib/rancher/k3s/server/tls/etcd"
+        };
         (!alarms.is_empty()).then(|| {
             format!(
-                "{title} rejects writes (alarm {}): free space with `etcdctl compact REVISION` and \
+                "{title} rejects writes (alarm {}): {place}, free space with `etcdctl compact REVISION` and \
                  `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected \
                  member and run `hacluster apply` to rejoin it)",
                 alarms.join(", ")
