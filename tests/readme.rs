@@ -118,8 +118,8 @@ fn every_link_points_to_an_existing_page_and_heading() {
         for link in targets.filter(|link| !link.starts_with("http")) {
             let (page, heading) = link.split_once('#').unwrap_or((link, ""));
             let path = if page.is_empty() { root.join(&name) } else { dir.join(page) };
-            let target_text =
-                std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{name}: {link}: {error}"));
+            let target = std::fs::read(&path).unwrap_or_else(|error| panic!("{name}: {link}: {error}"));
+            let target_text = String::from_utf8_lossy(&target);
             let mut headings =
                 target_text.lines().filter(|line| line.starts_with('#')).map(|l| l.trim_start_matches('#'));
             assert!(heading.is_empty() || headings.any(|line| anchor(line) == heading), "{name}: {link}");
