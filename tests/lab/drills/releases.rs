@@ -154,10 +154,10 @@ fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
         Ok(())
     })?;
     let refusal = stage.expect(1, &["apply", "old.plan"])?;
-    // Until the version number changes, a plan of 0.2.0 is refused because the configuration differs.
-    let version = if release == RELEASE_0_2_0 { "0.2.0" } else { "0.1.0" };
-    let expected = if version == env!("CARGO_PKG_VERSION") { "changed" } else { version };
+    let expected = if release == RELEASE_0_2_0 { "0.2.0" } else { "0.1.0" };
     ensure!(refusal.stderr.contains(expected), "the refusal lacks {expected:?}: {}", refusal.describe());
+    let plan = stage.expect(0, &["plan"])?.stdout;
+    ensure!(plan.contains("The diffs of built-in scripts are hidden"), "the plan shows the scripts:\n{plan}");
     let (rows, gap) = upgrade_under_load(stage)?;
     stage.expect_converged()?;
     // The upgrade removes the Python hook and the hash cache that release 112e3be installed.
