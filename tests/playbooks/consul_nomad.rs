@@ -118,6 +118,22 @@ fn postgres_registers_with_its_own_token() {
 }
 
 #[test]
+fn postgres_keeps_the_agent_token_unless_the_inventory_sets_its_own() {
+    let text = include_str!("../../inventories/three-sites.toml");
+    let without = text.replace("postgres_token = ", "# postgres_token = ");
+    let cluster =
+        |text: &str| Cluster::from_inventory(inventory::parse("cluster.toml", text.as_bytes()).unwrap());
+    let uses_own_token = |text: &str| {
+        let cluster = cluster(text);
+        let mut ids = cluster.resources.iter().map(|resource| resource.id.to_string());
+        let id = ids.find(|id| id.ends_with("/file:/etc/consul.d/postgres.json")).unwrap();
+        cluster.file_text(&id).contains("postgres_token")
+    };
+    assert!(uses_own_token(text));
+    assert!(!uses_own_token(&without));
+}
+
+#[test]
 #[ignore = "takes two minutes, so only the full tier runs it"]
 fn the_real_programs_keep_secrets_apart() {
     let text = include_bytes!("hashicorp/cluster.toml");

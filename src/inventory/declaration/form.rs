@@ -124,6 +124,7 @@ pub(super) const TYPES: &[Type] = &[
     named::<Fingerprint>("fingerprint"),
     named::<Scalar>(PARAMETER),
     named::<SecretName>(SECRET),
+    named::<SecretName>(GENERATED_SECRET),
     named::<SecretName>(GIVEN_SECRET),
     named::<SecretName>(SECRET_REFERENCE),
 ];
@@ -146,6 +147,9 @@ pub(super) const VARIABLE_VALUE: &str = "variable_value";
 
 /// The type of a secret that hacluster generates if it does not exist.
 pub(super) const SECRET: &str = "secret";
+
+/// Like [`SECRET`], but without a default name, so that the setting can be optional.
+pub(super) const GENERATED_SECRET: &str = "generated_secret";
 
 /// The type of a secret that the user must provide, such as the password of an external service.
 pub(super) const GIVEN_SECRET: &str = "given_secret";

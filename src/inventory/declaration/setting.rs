@@ -4,7 +4,9 @@ use serde_json::{Value as Json, json};
 use toml::de::DeValue;
 
 use super::constraints::Constraints;
-use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, SECRET_REFERENCE, VARIABLE_VALUE, form};
+use super::form::{
+    Form, GENERATED_SECRET, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, SECRET_REFERENCE, VARIABLE_VALUE, form,
+};
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
 use crate::inventory::value::characters::quoted;
@@ -136,10 +138,10 @@ impl Setting {
         inherited.unwrap_or_else(|| self.default.clone())
     }
 
-    /// Returns the secret names in `value` if the type is `secret` or `variable_value`, or a list or table of those.
+    /// Returns the names of the secrets in `value` that hacluster generates.
     pub(super) fn secrets<'j>(&self, value: &'j Json) -> Vec<&'j str> {
         let written: Vec<&Json> = match value {
-            _ if ![SECRET, VARIABLE_VALUE].contains(&self.kind) => Vec::new(),
+            _ if ![SECRET, GENERATED_SECRET, VARIABLE_VALUE].contains(&self.kind) => Vec::new(),
             Json::Array(list) => list.iter().collect(),
             Json::Object(table) => table.values().collect(),
             one => vec![one],
@@ -159,7 +161,7 @@ impl Setting {
     /// Returns whether the setting is an ordinary value. Secrets, `enabled` and `hosts` are not, because
     /// hacluster itself acts on them.
     pub(in crate::inventory) fn is_plain_value(&self) -> bool {
-        !["", SECRET, GIVEN_SECRET, SECRET_REFERENCE].contains(&self.kind)
+        !["", SECRET, GENERATED_SECRET, GIVEN_SECRET, SECRET_REFERENCE].contains(&self.kind)
     }
 
     pub(crate) fn is_parameter(&self) -> bool {
