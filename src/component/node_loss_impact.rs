@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::component::registry::sections::{fault_tolerance, outcomes_without};
+use crate::inventory::product::app::DockerApp;
 use crate::inventory::{FailureDomain, Host, Inventory};
 use crate::report::faults::{FaultsReport, ServicePlacement};
 use crate::report::host_loss::HostLossReport;
@@ -69,16 +70,21 @@ fn effects_of_loss(inventory: &Inventory, faults: &FaultsReport, lost: Vec<&str>
     rows.map(|[component, effect]| format!("{component}: {effect}")).collect()
 }
 
-/// Returns the nodes of each component that has a `hosts` setting.
+/// Returns the nodes of each application on Docker, of the Compose projects, and of each component that has a `hosts`
+/// setting.
 fn placements(inventory: &Inventory, hosts: &[Host]) -> Vec<ServicePlacement> {
-    let placed = inventory.enabled_components().filter(|component| inventory.of(component).is_object());
-    let placement = |name: &str| ServicePlacement {
-        component: name.to_owned(),
-        hosts: hosts.iter().filter(|host| host.has(name)).map(|host| host.name.clone()).collect(),
+    let placement = |component: String, runs_on: &dyn Fn(&Host) -> bool| ServicePlacement {
+        component,
+        hosts: hosts.iter().filter(|host| runs_on(host)).map(|host| host.name.clone()).collect(),
         is_in_pods: false,
         outcome: String::new(),
     };
-    placed.map(|component| placement(component.name)).collect()
+    let apps = DockerApp::standalone(inventory);
+    let apps = apps.iter().map(|app| placement(format!("app-{}", app.name()), &|host| app.runs_on(host)));
+    let names =
+        inventory.enabled_components().map(|component| (component.name, inventory.of(component).is_object()));
+    let placed = names.filter(|(name, is_single)| *is_single || *name == "compose");
+    apps.chain(placed.map(|(name, _)| placement(name.to_owned(), &|host| host.has(name)))).collect()
 }
 
 #[cfg(test)]
@@ -90,6 +96,41 @@ mod tests {
         let inventory =
             crate::inventory::parse("lab.toml", include_bytes!("../../inventories/lab.toml")).unwrap();
         insta::assert_snapshot!(by_node(&inventory)["node1"]);
+    }
+
+    #[test]
+    fn names_the_applications_and_projects_that_stop() {
+        let text = r#"
+node = [{ name = "node1", address = "10.0.0.1" }, { name = "node2", address = "10.0.0.2" }, { name = "node3", address = "10.0.0.3" }]
+[cluster]
+name = "shop"
+[network]
+subnet = "10.0.0.0/24"
+[vip]
+database = "10.0.0.200"
+[docker]
+[edge]
+[coolify]
+[[app]]
+name = "git"
+image = "example.org/git:1"
+names = ["git.example.org"]
+hosts = ["node3"]
+[[compose]]
+name = "coolify"
+host = "node2"
+file = "coolify/compose.yaml.j2"
+directories = ["/data/coolify"]
+"#;
+        let impacts = by_node(&crate::inventory::parse("cluster.toml", text.as_bytes()).unwrap());
+        let outage = "\n- app-git: unavailable until node3 returns\n";
+        assert!(impacts["node3"].contains(outage), "{}", impacts["node3"]);
+        assert!(impacts["node1"].contains(&format!("If node3 fails too:{outage}")), "{}", impacts["node1"]);
+        assert!(
+            impacts["node2"].contains("- compose: coolify is down until node2 returns"),
+            "{}",
+            impacts["node2"]
+        );
     }
 
     #[test]

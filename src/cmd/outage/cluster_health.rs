@@ -119,7 +119,12 @@ impl<'a> ClusterHealth<'a> {
     pub(crate) fn check_everything(&self) -> Result<(), String> {
         self.check_nodes()?;
         self.check_services(|host| host == KUBERNETES)?;
-        self.status.outages.first().map_or(Ok(()), |name| Err(format!("{name} is unavailable")))
+        // The upstreams of a route are the user's own servers, which hacluster cannot restart.
+        self.status
+            .outages
+            .iter()
+            .find(|name| **name != "route")
+            .map_or(Ok(()), |name| Err(format!("{name} is unavailable")))
     }
 
     fn check_services(&self, includes_host: fn(&str) -> bool) -> Result<(), String> {

@@ -136,7 +136,7 @@ fn nodes_that_are_not_ready_are_named() {
     ingress VIP     10.0.0.100 on an unknown node
     ingress cert    valid until 2027-02-19
     no backup       kubernetes-volumes
-    action needed   n9 is not in the inventory: run `kubectl delete node n9`
+    action needed   n9 is not in the inventory: run `hacluster exec --on n1 -- kubectl delete node n9`
 
     web: unhealthy
       Kubernetes node n2 is not ready

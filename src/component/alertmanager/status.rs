@@ -21,7 +21,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     }
     let alerts = AlertList::from_facts(cluster.facts).map(|list| list.alerts);
     let (text, severity) = summarize(alerts.as_deref());
-    section.lines.push(("Alerts", text, severity));
+    section.lines.push(("alerts", text, severity));
     section.values.insert("alerts", json!(alerts));
     section
 }

@@ -74,6 +74,7 @@ fn add_certificates(section: &mut StatusSection, reports: &BTreeMap<String, Node
 fn add_route(section: &mut StatusSection, route: &Route<'_>, reports: &BTreeMap<String, NodeReport>) {
     let views =
         reports.iter().filter_map(|(host, one)| Some((host, one.healthy_upstreams.get(&route.name)?)));
+    let is_down = views.clone().all(|(_, healthy)| healthy.is_empty());
     let Some((host, healthy)) = views.min_by_key(|(_, healthy)| healthy.len()) else { return };
     // With only wildcards, `host` is not a name from the inventory.
     let name = route.names.get(&route.host).or(route.names.first());
@@ -88,8 +89,50 @@ fn add_route(section: &mut StatusSection, route: &Route<'_>, reports: &BTreeMap<
     if !unhealthy.is_empty() {
         let problem = format!("the edge on {host} sends no requests for {url} to {}", unhealthy.join(", "));
         section.findings.problems.push(problem);
+        section.outages.extend(is_down.then_some(if route.name.starts_with("app-") {
+            "app"
+        } else {
+            "route"
+        }));
     }
     let total = route.upstreams.len();
     let text = format!("{url}: {} of {total} upstreams healthy", total - unhealthy.len());
     section.lines.push(("route", text, severity));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_route_is_down_if_no_edge_node_reaches_an_upstream() {
+        let text = r#"
+node = [{ name = "node1", address = "10.0.0.1" }, { name = "node2", address = "10.0.0.2" }, { name = "node3", address = "10.0.0.3" }]
+[cluster]
+name = "shop"
+[network]
+subnet = "10.0.0.0/24"
+[vip]
+database = "10.0.0.200"
+[edge]
+[[route]]
+name = "wiki"
+names = ["wiki.example.org"]
+upstreams = ["192.168.15.60:80"]
+"#;
+        let inventory = crate::inventory::parse("cluster.toml", text.as_bytes()).unwrap();
+        let hosts = inventory.hosts();
+        let outages = |healthy: [&[&str]; 2]| {
+            let report = |upstreams| {
+                let report = json!({ "valid_days": 90, "is_placeholder": false, "healthy_upstreams": { "route-wiki": upstreams } });
+                serde_json::from_value(report).unwrap()
+            };
+            let reports = ["node1", "node2"].map(String::from).into_iter().zip(healthy.map(report)).collect();
+            let mut section = StatusSection::default();
+            add_route(&mut section, &Route::all(&inventory, &hosts)[0], &reports);
+            section.outages
+        };
+        assert_eq!(outages([&[], &[]]), ["route"]);
+        assert!(outages([&[], &["192.168.15.60:80"]]).is_empty());
+    }
 }

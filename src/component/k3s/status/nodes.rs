@@ -60,7 +60,13 @@ pub(super) fn add_to_section(cluster: &StatusContext<'_>, section: &mut StatusSe
     let servers = servers.filter(|host| !is_unreachable(host) || is_not_ready(cluster, host));
     section.findings.extend(condition(&nodes, servers.chain(agents)));
     let is_orphaned = |name: &&String| !cluster.hosts.iter().any(|host| host.name == **name);
-    let message = |name: &String| format!("{name} is not in the inventory: run `kubectl delete node {name}`");
+    let is_ready_server = |host: &&Host| host.has("k3s") && nodes.get(&host.name) == Some(&Health::Healthy);
+    let server = cluster.hosts.iter().find(is_ready_server).map_or("SERVER", |host| &host.name);
+    let message = |name: &String| {
+        format!(
+            "{name} is not in the inventory: run `hacluster exec --on {server} -- kubectl delete node {name}`"
+        )
+    };
     section.pending_actions.extend(nodes.keys().filter(is_orphaned).map(message));
     let cordoned =
         cluster.view.services.kubernetes.cordoned.iter().flatten().filter(|name| !is_orphaned(name));
