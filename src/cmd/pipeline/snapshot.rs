@@ -160,28 +160,17 @@ async fn run_preflight_checks(
         ),
         probe::probe_hosts(workspace, &reading.observed, reading.selected_changes(), reached),
     );
-    reading.refusals = checks::failed_assertions(reading.plan.changes());
-    reading.refusals.extend(checks::host_blockers(&reading.observed, reading.selected_changes()));
-    reading.refusals.extend(conflicts.refusals);
-    reading.refusals.extend(requirements::missing_interfaces(
-        workspace,
-        &reading.observed,
-        reading.selected_changes(),
-    ));
-    reading.refusals.extend(requirements::incomplete_overlay(
-        workspace,
-        &reading.observed,
-        reading.selected_changes(),
-    ));
-    reading.refusals.extend(probed.blockers);
-    reading
-        .refusals
-        .extend(requirements::lost_timescaledb_extension(&workspace.inventory, &reading.observed));
-    reading.refusals.extend(requirements::major_version_mismatch(
-        workspace,
-        &reading.observed,
-        reading.selected_changes(),
-    ));
+    let (observed, chosen) = (&reading.observed, || reading.selected_changes());
+    let mut refusals = checks::failed_assertions(reading.plan.changes());
+    refusals.extend(checks::host_blockers(observed, chosen()));
+    refusals.extend(conflicts.refusals);
+    refusals.extend(requirements::missing_interfaces(workspace, observed, chosen()));
+    refusals.extend(requirements::incomplete_overlay(workspace, observed, chosen()));
+    refusals.extend(probed.blockers);
+    refusals.extend(requirements::lost_timescaledb_extension(&workspace.inventory, observed));
+    refusals.extend(requirements::major_version_mismatch(workspace, observed, chosen()));
+    refusals.extend(requirements::removed_upgrade_copy(workspace, observed, chosen()));
+    reading.refusals = refusals;
     reading.effects.extend(conflicts.remarks);
     reading.effects.extend(probed.remarks);
 }

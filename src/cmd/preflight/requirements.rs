@@ -13,9 +13,13 @@ use crate::inventory::product::overlay::{JOINED_MARKER, Overlay};
 use crate::inventory::product::postgres::Watchdog;
 use crate::plan::ledger::Ledger;
 use crate::plan::{Assessment, ObservedState};
+use crate::playbook::resource::{Change, Kind};
 use crate::report::problems::format_location;
 use crate::workspace::Workspace;
 use crate::workspace::connection::ssh_host;
+
+/// The file that a member has for as long as an online upgrade keeps a copy for another version.
+const UPGRADE_STATE: &str = "/var/lib/hacluster/upgrade/state.json";
 
 /// Returns the requirements that no `apply` could satisfy.
 pub(crate) fn unmet_requirements(workspace: &Workspace, observed: &ObservedState) -> Vec<Problem> {
@@ -25,11 +29,14 @@ pub(crate) fn unmet_requirements(workspace: &Workspace, observed: &ObservedState
         .collect()
 }
 
-/// Adds the facts that [`unusable_certificates`] reads.
+/// Adds the facts that [`unusable_certificates`] and [`removed_upgrade_copy`] read.
 pub(crate) fn add_needs(hosts: &[Host], needs: &mut BTreeMap<String, Needs>) {
     for host in hosts {
         if let Some(needs) = needs.get_mut(&host.name) {
             server_certificate::add_needs(host, needs);
+            if host.has("patroni") {
+                needs.paths.insert(UPGRADE_STATE.to_owned());
+            }
         }
     }
 }
@@ -77,6 +84,30 @@ pub(crate) fn major_version_mismatch<'a>(
     Some(format!(
         "the data is from PostgreSQL {data_version}, but the inventory has version = {wanted} ({location}); run `hacluster upgrade` to upgrade it"
     ))
+}
+
+/// Returns a refusal if the selected changes delete the data of a version that an online upgrade still replicates to.
+/// Its server would keep running, and its slots would keep WAL on the primary.
+pub(crate) fn removed_upgrade_copy<'a>(
+    workspace: &Workspace,
+    observed: &ObservedState,
+    mut chosen: impl Iterator<Item = &'a Assessment>,
+) -> Option<String> {
+    let has_copy = |host: &str| {
+        observed.facts.get(host).and_then(|facts| facts.paths.get(UPGRADE_STATE)?.present()).is_some()
+    };
+    let removes_copy = |change: &Assessment| {
+        let resource = &workspace.resources[change.index];
+        let is_data = matches!(&resource.kind, Kind::Gone(orphan) if matches!(&orphan.kind, Kind::Directory(directory) if directory.data));
+        is_data
+            && resource.playbook == "postgres"
+            && matches!(change.change, Change::Remove)
+            && has_copy(&change.host)
+    };
+    (!workspace.is_destroying && chosen.any(removes_copy)).then(|| {
+        "an online upgrade still uses the other version's data; run `hacluster upgrade --discard` first"
+            .to_owned()
+    })
 }
 
 /// Returns a refusal if `apply` would stop loading the TimescaleDB extension.

@@ -162,6 +162,7 @@ schema_change() {
     set_version 15
     prints 1 'lacks the later changes to public.later in shop' hacluster upgrade --online --confirm shop
     set_version 17
+    prints 1 'hacluster upgrade --discard' hacluster apply --allow-destroy --auto-approve
     discard
     prints 1 '' lab enter node1 test -e /var/lib/postgresql/15/shop
     is_settled
