@@ -35,6 +35,16 @@ fn errors(project: &TestProject) -> String {
 }
 
 #[test]
+fn the_command_in_a_problem_names_the_selected_inventory() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let text = format!("{VALID_INVENTORY}\n[[postgres.user]]\nname = 'shop'\npassword = 'literal'\n");
+    fs::write(project.path().join("my staging.toml"), text).unwrap();
+    let error = project.run(&["--file", "my staging.toml", "validate"]).err;
+    let error = error.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(error.contains("`hacluster --file 'my staging.toml' secrets set"), "{error}");
+}
+
+#[test]
 fn tables_are_merged_and_lists_are_replaced() {
     let base = format!("\u{feff}{VALID_INVENTORY}\n[postgres.parameters]\nwork_mem = '8MB'\njit = false\n");
     let overlay = "ha = false\n[[node]]\nname = 'only'\naddress = '192.168.15.9'\n\

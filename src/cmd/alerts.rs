@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::base::duration;
+use crate::base::login::user_name;
 use crate::cmd::runtime::block_on;
 use crate::component::alertmanager::facts::{AlertList, FiringAlert, ROLE, Silence, list_query};
 use crate::component::alertmanager::operations::MonitoringNodes;
@@ -157,7 +158,7 @@ async fn silence(ui: &Ui, workspace: &Workspace, args: &SilenceArgs) -> Result<E
     args.alert.iter().try_for_each(|name| check_alert_name(&workspace.playbooks, name))?;
     let request = json!({
         "alertname": args.alert, "node": args.node, "minutes": args.minutes, "comment": args.comment,
-        "created_by": std::env::var("USER").unwrap_or_else(|_| "hacluster".to_owned()),
+        "created_by": user_name().unwrap_or_else(|| "hacluster".to_owned()),
     });
     let silence: Silence =
         connect_nodes(ui, workspace).await?.request(&["silence", &request.to_string()]).await?;

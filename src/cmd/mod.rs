@@ -60,6 +60,7 @@ pub(crate) mod tests;
 
 use std::ffi::OsString;
 
+use crate::base::problem::Problem;
 use crate::cmd::cli::{Cli, Command, is_json_requested, upgrade_arguments};
 use crate::cmd::node::args::NodeCommand;
 use crate::inventory::alias::Aliases;
@@ -199,10 +200,14 @@ fn print_failure(ui: &Ui, failure: &Failure) {
         }
         return;
     }
+    let complete_help = |problem: &Problem| Problem {
+        help: problem.help.as_deref().map(|help| ui.complete_commands(help)),
+        ..problem.clone()
+    };
     let completed = Failure {
         reason: failure.reason,
         message: ui.complete_commands(&failure.message),
-        problems: failure.problems.clone(),
+        problems: failure.problems.iter().map(complete_help).collect(),
         hints: failure.hints.iter().map(|hint| ui.complete_commands(hint)).collect(),
     };
     ui.print_error(&completed.text(ui.error_paint()));

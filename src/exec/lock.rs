@@ -11,6 +11,7 @@ use tracing::debug;
 
 use super::error::{ApplyError, LockConflict};
 use super::event::{Event, EventSink};
+use crate::base::login::user_name;
 use crate::base::shell::quote;
 use crate::facts::{LockHolder, RunningBatch};
 use crate::transport::{Connection, HeldProcess, TransportError};
@@ -29,7 +30,7 @@ pub(super) fn new_run_id() -> String {
 
 /// Returns the description of this process that other runs show when they find a host locked.
 pub(super) fn describe_holder(command: &str, run: &str) -> String {
-    let user = std::env::var("USER").unwrap_or_else(|_| "someone".to_owned());
+    let user = user_name().unwrap_or_else(|| "someone".to_owned());
     let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
     format!("{user} on {machine}, hacluster {command}, run {run}, process {}", std::process::id())
 }

@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::login::user_name;
 use crate::base::replace::{parent_dir, resolve_symlinks};
 use crate::inventory::base_file_of;
 use crate::plan::ledger::AppliedCommit;
@@ -34,9 +35,7 @@ impl Provenance {
         status.args(inventory.with_extension("secrets.age").file_name());
         status.args(base_file_of(&inventory).as_deref().map(resolve_symlinks));
         let has_uncommitted_changes = commit.is_some() && output_of(&mut status).is_some();
-        let from_variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-        let user = ["SUDO_USER", "USER"].into_iter().find_map(from_variable);
-        let user = user.or_else(|| output_of(Command::new("id").arg("-un")));
+        let user = std::env::var("SUDO_USER").ok().filter(|name| !name.is_empty()).or_else(user_name);
         Self { user, commit, has_uncommitted_changes }
     }
 

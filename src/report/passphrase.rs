@@ -16,8 +16,13 @@ pub fn prompt_for_passphrase(path: &Path, is_retry: bool) -> io::Result<Option<S
 
 /// Prints `label` and reads a line without echo, or returns `None` if there is no terminal.
 pub fn prompt_for_secret(label: &str) -> io::Result<Option<Secret>> {
+    if io::stdin().is_terminal() { prompt_beside_input(label) } else { Ok(None) }
+}
+
+/// Like [`prompt_for_secret`], but also while standard input is a file or a pipe, which it leaves unread.
+pub fn prompt_beside_input(label: &str) -> io::Result<Option<Secret>> {
     let terminal = Term::stderr();
-    if !io::stdin().is_terminal() || !terminal.is_term() {
+    if !terminal.is_term() {
         return Ok(None);
     }
     terminal.write_str(label)?;

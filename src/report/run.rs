@@ -85,8 +85,12 @@ fn totals_line(summary: &RunSummary, paint: OutputStyle) -> String {
     for (number, what) in counts.into_iter().filter(|(number, _)| *number > 0) {
         let _ = write!(counted, ", {number} {what}");
     }
-    let is_complete =
-        summary.failed.is_empty() && summary.skipped.is_empty() && summary.unconverged.is_empty();
+    // Steps that a selection leaves out are deferred too, but on request.
+    let has_missed_node = summary.unreachable && !summary.deferred.is_empty();
+    let is_complete = summary.failed.is_empty()
+        && summary.skipped.is_empty()
+        && summary.unconverged.is_empty()
+        && !has_missed_node;
     let headline = match (summary.interrupted, is_complete) {
         (true, _) => paint.yellow("Apply interrupted: the next run resumes from here."),
         (false, true) => paint.green("Apply complete!"),
@@ -115,6 +119,19 @@ fn format_ids(ids: &[&str]) -> String {
 mod tests {
     use super::*;
     use crate::exec::StepAction;
+
+    #[test]
+    fn a_run_that_misses_a_node_is_incomplete() {
+        let headline = |unreachable| {
+            let deferred = vec![("n1/file:a".to_owned(), "a reason".to_owned())];
+            totals_line(
+                &RunSummary { deferred, unreachable, ..RunSummary::default() },
+                OutputStyle::default(),
+            )
+        };
+        assert!(headline(true).starts_with("Apply incomplete."));
+        assert!(headline(false).starts_with("Apply complete!"));
+    }
 
     #[test]
     fn failed_transaction_is_reported_once() {

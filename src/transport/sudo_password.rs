@@ -21,7 +21,7 @@ impl SudoPassword {
     }
 
     /// Returns the bytes that `sudo -S` reads from standard input.
-    pub(super) fn line(&self) -> Vec<u8> {
+    pub(crate) fn line(&self) -> Vec<u8> {
         [self.value.expose(), "\n"].concat().into_bytes()
     }
 

@@ -133,7 +133,7 @@ class Store:
             self.record(known_backup=max((one.time for one in self.own_backups()), default=None))
         if taken_at := self.state().get("known_backup"):
             has_files = "paths" not in self.state() and any(map(has_data, self.paths.values()))
-            fault = "has files of unknown origin" if has_files else "has lost that data"
+            fault = "has only new files or files of unknown origin" if has_files else "has lost that data"
             raise Failure(
                 f"{self.name} has a backup from {format_time(taken_at)}, but {self.node} {fault}. "
                 f"Restore it with `hacluster data restore {self.selector}`, "

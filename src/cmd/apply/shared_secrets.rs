@@ -1,5 +1,6 @@
 //! Holds a rotation of secrets back until every region that shares them has been applied.
 
+use crate::base::shell::quote;
 use crate::cmd::pipeline::snapshot::{SnapshotOptions, managed_host_names, take_snapshot};
 use crate::cmd::runtime::block_on;
 use crate::inventory::product::dr::other_regions;
@@ -22,7 +23,7 @@ pub(super) fn waits_for_other_region(ui: &Ui, globals: &Globals, workspace: &Wor
     if let Some(file) = &pending {
         ui.note(&format!(
             "The rotation of secrets continues with `hacluster --file {} apply`.",
-            file.display()
+            quote(&file.to_string_lossy())
         ));
     }
     pending.is_some()

@@ -21,6 +21,7 @@ use crate::component::postgres::operations::dsn;
 use crate::exec::Deadline;
 use crate::exec::Listener;
 use crate::inventory::Host;
+use crate::plan::ObservedState;
 use crate::playbook::group::GroupId;
 use crate::report::drill::{self as report, DrillCheck, DrillReport, DrillTimeline};
 use crate::report::error::{Exit, Failure, Reason};
@@ -42,6 +43,8 @@ const STABLE_SECONDS: f64 = 5.0;
 const FIRST: f64 = 60.0;
 /// The number of seconds to wait for recovery. A machine can take minutes to boot.
 const RECOVERY_TIMEOUT_SECONDS: f64 = 1200.0;
+/// The time that the etcd members have to recover after PostgreSQL.
+const ETCD_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DrillArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::IfReadable)?;
@@ -94,14 +97,15 @@ async fn run_drill(
         result = inject_fault(ui, &hosts, &listener, &scenario) => result,
     };
     let outcome = entry.finish(outcome)?;
+    let timeline = DrillTimeline::from_lines(&listener.lines(), listener.elapsed_seconds());
     Ok(DrillReport {
         cluster: workspace.name().to_owned(),
         fault: fault.name(),
         affected_hosts: scenario.target_names(),
         fault_time: outcome.injected_at,
-        has_recovered: outcome.has_recovered,
+        has_recovered: outcome.has_recovered && wait_for_etcd(ui, workspace, &observed).await?,
         check: outcome.proof,
-        timeline: DrillTimeline::from_lines(&listener.lines(), listener.elapsed_seconds()),
+        timeline,
         rows: surviving_rows(ui, workspace).await?,
         expected_downtime: scenario.max_downtime,
         is_synchronous: workspace.inventory.postgres.synchronous,
@@ -169,6 +173,25 @@ pub(super) async fn wait_until_stable(listener: &Listener, within: f64) -> bool 
         }
     }
     false
+}
+
+/// Waits until every etcd member that was healthy `before` the fault is healthy again, and returns whether it is.
+/// PostgreSQL can recover first, and the next fault would then find fewer votes than it expects.
+async fn wait_for_etcd(ui: &Ui, workspace: &Workspace, before: &ObservedState) -> Result<bool, Failure> {
+    let deadline = Deadline::after(ETCD_TIMEOUT);
+    loop {
+        let (_, now) =
+            connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+        let is_healthy = |host: &Host, state: &ObservedState| {
+            GroupId::ETCD.is_member_healthy(&host.name, None, &state.view)
+        };
+        if workspace.hosts.iter().all(|host| is_healthy(host, &now) || !is_healthy(host, before)) {
+            return Ok(true);
+        }
+        if !deadline.pause().await {
+            return Ok(false);
+        }
+    }
 }
 
 /// Returns the sequence numbers of the drill's test rows that exist on the current primary.

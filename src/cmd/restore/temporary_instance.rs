@@ -42,12 +42,10 @@ pub(super) async fn restore(
     session.ui.json(
         &json!({ "type": "restored_beside", "host": host, "port": port, "target": resolved.argument }),
     )?;
-    let is_root = session.workspace.hosts.iter().any(|node| node.name == host && node.ssh_user == "root");
-    let as_postgres = if is_root { "runuser -u postgres --" } else { "sudo runuser -u postgres --" };
     // Through a pipe, psql would commit the first part of a dump that fails.
     session.ui.print_success(&format!(
         "{host} runs a copy of the data at {target}.\nTo copy a dropped table back:\n  \
-         hacluster ssh {host} -- {as_postgres} pg_dump -p {port} -t TABLE DATABASE >TABLE.sql && \
+         hacluster ssh --root {host} -- env -C / runuser -u postgres -- pg_dump -p {port} -t TABLE DATABASE >TABLE.sql && \
          hacluster psql{} -- -1 -v ON_ERROR_STOP=1 -f - DATABASE <TABLE.sql\n\
          To remove the copy:\n  hacluster exec --on {host} -- systemctl stop postgres-beside\n",
         session.instance.flag(),

@@ -94,9 +94,14 @@ async fn upgrade(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Result
         report(ui, &format!("{versions}: the cluster can switch online"), started);
         return Ok(Outcome::Ended(Exit::Clean));
     }
+    let pause = if workspace.names_with_role("pgbouncer").is_empty() {
+        "all connections are closed, and new ones fail for a few seconds"
+    } else {
+        "PgBouncer holds its clients for a few seconds, and direct connections are closed"
+    };
     ui.print(&format!(
         "{versions}\nThe cluster keeps serving while every member prepares a copy. Do not change the schema in the meantime.\n\
-         For the switch, PgBouncer holds its clients for a few seconds, and direct connections are closed.\n\
+         For the switch, {pause}.\n\
          All other changes in `hacluster plan` are also applied.\n"
     ))?;
     consent::confirm_cluster_name(ui, workspace.name(), args.confirm.as_deref())?;

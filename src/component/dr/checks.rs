@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::{Value as Json, json};
 
 use crate::base::problem::Problem;
+use crate::base::shell::quote;
 use crate::inventory::product::dr::{
     SLOT_PREFIX, is_delayed, is_initial_primary, is_region_file, members, other_regions, region_files,
     region_slot,
@@ -43,7 +44,7 @@ pub(crate) fn region_list(inventory: &Inventory) -> Vec<Problem> {
     }
     let unreadable = inventory.other_regions.iter().filter_map(|(file, read)| {
         let message = format!("cannot read the region {file}: {}", read.as_ref().err()?);
-        Some(problem(message).help(format!("check it with `hacluster --file {file} validate`")))
+        Some(problem(message).help(format!("check it with `hacluster --file {} validate`", quote(file))))
     });
     unreadable.collect()
 }

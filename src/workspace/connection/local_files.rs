@@ -10,6 +10,7 @@ use std::path::Path;
 
 use super::targets::local_path;
 use crate::base::problem::Problem;
+use crate::base::shell::quote;
 use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 use crate::workspace::options::Globals;
@@ -55,7 +56,8 @@ fn private_key_problem(path: &Path) -> Option<FileProblem> {
     match check_readable_file(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let fix = format!(
-                "use a key that the nodes accept, or create one with `ssh-keygen -t ed25519 -f {file_name}`"
+                "use a key that the nodes accept, or create one with `ssh-keygen -t ed25519 -f {}`",
+                quote(&path.to_string_lossy())
             );
             return Some((format!("{file_name} does not exist"), fix));
         }

@@ -18,5 +18,5 @@ pub(crate) mod ssh_host;
 pub(crate) mod targets;
 pub(crate) mod unlisted_nodes;
 pub(crate) mod unlocked_hosts;
-mod sudo_password;
+pub(crate) mod sudo_password;
 pub(crate) mod peer_probe;

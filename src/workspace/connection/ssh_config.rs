@@ -7,6 +7,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::base::login::user_name;
 use crate::inventory::{Host, Inventory};
 use crate::report::error::{Failure, Reason};
 use crate::transport::expand_home;
@@ -113,7 +114,7 @@ impl Hop {
             settings.lines().filter_map(move |line| line.strip_prefix(key)?.strip_prefix(' '))
         };
         let value = |key| values(key).next().unwrap_or_default();
-        let (home, local_user) = (env::home_dir().unwrap_or_default(), env::var("USER").unwrap_or_default());
+        let (home, local_user) = (env::home_dir().unwrap_or_default(), user_name().unwrap_or_default());
         let tokens = [
             ('%', "%"),
             ('d', &home.to_string_lossy()),

@@ -2,13 +2,13 @@
 
 use crate::inventory::Sudo;
 use crate::report::error::{Failure, Reason};
-use crate::report::passphrase::prompt_for_secret;
+use crate::report::passphrase::prompt_beside_input;
 use crate::transport::SudoPassword;
 use crate::workspace::Workspace;
 use crate::workspace::external_secrets::{self, SUDO_PASSWORD};
 
 /// Returns the sudo password if the inventory requires one. The password is obtained once per workspace.
-pub(super) fn load(workspace: &Workspace) -> Result<Option<SudoPassword>, Failure> {
+pub(crate) fn load(workspace: &Workspace) -> Result<Option<SudoPassword>, Failure> {
     let is_needed = workspace.inventory.ssh.config.is_some()
         || workspace.hosts.iter().any(|host| host.ssh_user != "root");
     if workspace.inventory.ssh.sudo == Sudo::Nopasswd || !is_needed {
@@ -19,7 +19,7 @@ pub(super) fn load(workspace: &Workspace) -> Result<Option<SudoPassword>, Failur
     }
     let value = match external_secrets::read_one(&workspace.inventory, &workspace.file, SUDO_PASSWORD)? {
         Some(value) => value,
-        None => prompt_for_secret("Enter the sudo password for the nodes: ")?.ok_or_else(|| {
+        None => prompt_beside_input("Enter the sudo password for the nodes: ")?.ok_or_else(|| {
             Failure::new(Reason::Usage, "cannot prompt for the sudo password without a terminal")
                 .hint(format!("declare the source of the secret `{SUDO_PASSWORD}` in [[secrets.external]]"))
         })?,

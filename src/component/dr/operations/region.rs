@@ -59,7 +59,7 @@ impl<'a> Region<'a> {
 
     /// Returns a command line for this region, in backticks.
     pub(crate) fn command(&self, arguments: &str) -> String {
-        let line = format!("hacluster --file {} {arguments}", self.workspace.file.display());
+        let line = format!("hacluster --file {} {arguments}", quote(&self.workspace.file.to_string_lossy()));
         format!("`{line}`")
     }
 

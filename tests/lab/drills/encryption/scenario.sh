@@ -181,7 +181,7 @@ late_tang() {
     returns_with_data
 }
 
-unlock() { hacluster ssh node1 hacluster-encryption unlock; }
+unlock() { hacluster ssh --root node1 hacluster-encryption unlock; }
 
 unlock_by_hand() {
     cut_power_without_tang

@@ -90,7 +90,8 @@ class Member:
         if target == live.data or target.is_mount() or any(target.glob("*")):
             raise AgentError(f"{target} is a mount point or is not empty", "set data in [postgres] to a new directory")
         if (free := free_bytes(target) >> 20) < (needed := live.admin.value(NEEDED_MEBIBYTES)):
-            raise AgentError(f"{target.parent} has {free} MiB free, but the copy and the WAL can need {needed} MiB")
+            message = f"{target.parent} has {free} MiB free, but the copy and the WAL can need {needed} MiB"
+            raise AgentError(message, "free space, lower max_slot_wal_keep_size or max_wal_size, or use --link")
 
     def record(self, primary: str) -> None:
         if self.state:

@@ -1,5 +1,7 @@
 //! `ssh`: runs the OpenSSH client with the inventory's connection settings for a host.
 
+mod piped_sudo;
+
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
@@ -18,12 +20,16 @@ use crate::workspace::connection::{connect, ssh_config};
 use crate::workspace::options::Globals;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
+use piped_sudo::missing_client;
 
 /// Open an SSH session on a node.
 ///
 /// Runs `ssh` with the node's address, port, user, key and jump hosts from the inventory.
 #[derive(Debug, Args)]
 pub(crate) struct SshArgs {
+    /// Run the command as root, through sudo if necessary.
+    #[arg(long, requires = "command")]
+    pub(crate) root: bool,
     /// The name of the node, or `leader` for the PostgreSQL primary.
     pub(crate) node: String,
     /// A command to run instead of a login shell.
@@ -42,7 +48,11 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Fa
         args.node.clone()
     };
     workspace.check_hosts([&name])?;
-    Err(exec_ssh(&workspace, &target_of(&workspace, &name)?, &[], &args.command))
+    if args.root {
+        return Err(exec_as_root(ui, &workspace, &name, &words(["sh", "-c", &args.command.join(" ")])));
+    }
+    // `exec` replaces this process, so that ssh has full control of the terminal.
+    Err(missing_client(&ssh_command(&workspace, &target_of(&workspace, &name)?, &[], &args.command).exec()))
 }
 
 /// Returns the connection settings of a node of the inventory.
@@ -51,7 +61,8 @@ pub(super) fn target_of(workspace: &Workspace, name: &str) -> Result<SshTarget, 
     Ok(block_on(build_targets(workspace, &hosts, Credentials::None))??.remove(0))
 }
 
-/// Replaces this process with `ssh`, which runs `command` as root with the user's standard input and terminal.
+/// Runs `command` as root with the user's standard input and terminal, and exits with its status. Returns only if
+/// `ssh` cannot start.
 pub(super) fn exec_as_root(ui: &Ui, workspace: &Workspace, host: &str, command: &str) -> Failure {
     let target = match target_of(workspace, host) {
         Ok(target) => target,
@@ -59,22 +70,19 @@ pub(super) fn exec_as_root(ui: &Ui, workspace: &Workspace, host: &str, command: 
     };
     // A terminal would add carriage returns to redirected output, and mix errors into it.
     let terminal = if ui.is_interactive() { "-t" } else { "-T" };
-    // sudo prompts for the password itself, because the session's input belongs to the user.
+    let ssh = |remote: String| ssh_command(workspace, &target, &[terminal], &[remote]);
     let sudo = match (&*target.user, workspace.inventory.ssh.sudo) {
         ("root", _) => "",
-        (_, Sudo::Password) if ui.is_interactive() => "sudo ",
-        _ => "sudo -n ",
+        (_, Sudo::Nopasswd) => "sudo -n ",
+        // sudo prompts for the password itself, because the session's input belongs to the user.
+        _ if ui.is_interactive() => "sudo ",
+        _ => return piped_sudo::run(workspace, ssh(piped_sudo::remote_command(command))),
     };
-    exec_ssh(workspace, &target, &[terminal], &[format!("{sudo}{command}")])
+    missing_client(&ssh(format!("{sudo}{command}")).exec())
 }
 
-/// Replaces this process with `ssh`, which runs `command` on the node. Returns only if `ssh` cannot start.
-pub(super) fn exec_ssh(
-    workspace: &Workspace,
-    target: &SshTarget,
-    options: &[&str],
-    command: &[String],
-) -> Failure {
+/// Returns the `ssh` command that runs `command` on the node.
+fn ssh_command(workspace: &Workspace, target: &SshTarget, options: &[&str], command: &[String]) -> Command {
     let (ssh, path) =
         (&workspace.inventory.ssh, |path| local_path(workspace, path).to_string_lossy().into_owned());
     let key = ssh.key.as_deref().map(path);
@@ -88,9 +96,9 @@ pub(super) fn exec_ssh(
             .concat(),
             None => ssh_arguments(target, key.as_deref()),
         };
-    // `exec` replaces this process, so that ssh has full control of the terminal.
-    let error = Command::new("ssh").args(options).args(arguments).args(command).exec();
-    Failure::new(Reason::Usage, format!("cannot run ssh: {error}")).hint("install openssh-client")
+    let mut ssh = Command::new("ssh");
+    ssh.args(options).args(arguments).args(command);
+    ssh
 }
 
 pub(super) fn find_primary(ui: &Ui, workspace: &Workspace) -> Result<String, Failure> {
