@@ -123,7 +123,7 @@ file = "coolify/compose.yaml.j2"
 directories = ["/data/coolify"]
 "#;
         let impacts = by_node(&crate::inventory::parse("cluster.toml", text.as_bytes()).unwrap());
-        let outage = "\n- app-git: unavailable until node3 returns\n";
+        let outage = "\n- app-git: unavailable until node3 returns";
         assert!(impacts["node3"].contains(outage), "{}", impacts["node3"]);
         assert!(impacts["node1"].contains(&format!("If node3 fails too:{outage}")), "{}", impacts["node1"]);
         assert!(

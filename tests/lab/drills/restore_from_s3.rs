@@ -30,8 +30,9 @@ const SIZE_QUERY: &str = "select sum(pg_database_size(oid)) / 1048576 from pg_da
 /// Inserts about a gigabyte of data that compresses poorly.
 fn insert_bulk_data(stage: &Stage) -> Result {
     query_primary(stage, "create table much (word text)")?;
-    for from in 0..4 {
-        let rows = format!("generate_series({from}000001, {from}000000 + 3900000) as number");
+    // Each statement must end within the time limit of a query, while the replicas and the archive share the CPUs.
+    for batch in 0..16 {
+        let rows = format!("generate_series({batch} * 975000 + 1, ({batch} + 1) * 975000) as number");
         query_primary(stage, &format!("insert into much select md5(number::text) from {rows}"))?;
     }
     Ok(())
