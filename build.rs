@@ -1,14 +1,20 @@
 //! Records the commit for `--version`, and rebuilds the crate when a built-in playbook or template
 //! is added, because the macro that embeds them notices only changes to existing files.
+//!
+//! A debug build does neither, because each run of this script recompiles the whole crate.
 #![allow(clippy::print_stdout)] // Cargo reads a build script's standard output.
 
 use std::path::Path;
 use std::process::Command;
 
 fn main() {
+    println!("cargo:rerun-if-changed=src/cmd/rehearse/sandbox/scripts");
+    if std::env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
+        println!("cargo:rustc-env=BUILD_COMMIT=debug build");
+        return;
+    }
     println!("cargo:rerun-if-changed=playbooks");
     println!("cargo:rerun-if-changed=templates");
-    println!("cargo:rerun-if-changed=src/cmd/rehearse/sandbox/scripts");
     // Setting the variable names the commit of a source archive, and saves a rebuild after each commit.
     println!("cargo:rerun-if-env-changed=BUILD_COMMIT");
     let commit = std::env::var("BUILD_COMMIT").ok().or_else(commit);

@@ -1,8 +1,14 @@
-//! The `hacluster` binary: passes the components to the engine, and runs the command.
+//! The `hacluster` binary: passes the built-in files and the components to the engine, and runs the command.
 
 use std::process::ExitCode;
 
+use include_dir::{Dir, include_dir};
+
+static PLAYBOOKS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/playbooks");
+static TEMPLATES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/templates");
+
 fn main() -> ExitCode {
+    hacluster::base::builtin::register(&PLAYBOOKS, &TEMPLATES);
     hacluster::component::register();
     ExitCode::from(hacluster::cmd::main(std::env::args_os()).code())
 }

@@ -63,7 +63,7 @@ fn an_application_key_is_refused_unless_it_lists_the_runtime() {
         errors("app", &playbook.replace("[settings]\n", &setting), &tables)
             .map(|text| text.contains("HAC-E265"))
     };
-    let current = include_str!("../playbooks/app.toml");
+    let current = hacluster::base::builtin::text("playbooks/app.toml").unwrap();
     assert_eq!(check(current, "", "new"), Some(true));
     assert_eq!(check(current, "runtimes = [\"nomad\"],", "new"), Some(true));
     assert_eq!(check(current, "runtimes = [\"docker\"],", "new"), None);

@@ -7,6 +7,7 @@ use futures_util::future::try_join_all;
 
 use super::decision::{FailoverPlan, FailoverSurvey};
 use super::position::WalPosition;
+use crate::base::builtin;
 use crate::base::shell::{quote, words};
 use crate::exec::LockedHosts;
 use crate::inventory::Host;
@@ -17,7 +18,6 @@ use crate::workspace::Workspace;
 use crate::workspace::connection::unlisted_nodes::UnlistedNode;
 
 const NODE_FUNCTIONS: &str = include_str!("node.sh");
-const REBUILD_ETCD: &str = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/templates/etcd/rebuild.sh"));
 /// The time allowed for the promotion, which may include crash recovery.
 const PROMOTION_SECONDS: u64 = 300;
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(PROMOTION_SECONDS + 30);
@@ -117,7 +117,8 @@ impl<'a> FailoverNodes<'a> {
     }
 
     async fn run_etcd_action(&self, host: &str, action: &str, member: &str) -> Result<(), Failure> {
-        self.run(host, &format!("set -- {}\n{REBUILD_ETCD}", words([action, member]))).await.map(drop)
+        let script = builtin::template("etcd/rebuild.sh");
+        self.run(host, &format!("set -- {}\n{script}", words([action, member]))).await.map(drop)
     }
 
     /// Runs a command that uses the functions of `node.sh`, and returns its output.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::shared::{INVENTORY, PENDING_INVENTORY, local_error, passphrase_name};
 use super::{adapt, network};
+use crate::base::builtin;
 use crate::cmd::rehearse::args::SandboxArgs;
 use crate::cmd::rehearse::sandbox::Sandbox;
 use crate::exec::now;
@@ -22,7 +23,6 @@ use crate::workspace::{Workspace, user_files};
 
 /// The packages that drills and upgrades use, although no step may declare them.
 const TOOLS: [&str; 2] = ["nftables", "rsync"];
-const PGDG_KEY: &str = include_str!("../../../templates/postgres/pgdg.asc.j2");
 
 /// The input directory of a sandbox, which is deleted when this value is dropped.
 pub(super) struct Staging {
@@ -95,7 +95,7 @@ impl Staging {
             |workspace: &&Workspace| workspace.inventory.context()["postgres"]["packages"] == "pgdg";
         if apt_sources.is_empty() && workspaces.iter().any(uses_pgdg) {
             let (key, url) = (self.path.join("pgdg.asc"), "http://apt.postgresql.org/pub/repos/apt");
-            fs::write(&key, PGDG_KEY).map_err(local_error)?;
+            fs::write(&key, builtin::template("postgres/pgdg.asc.j2")).map_err(local_error)?;
             apt_sources.push(format!("deb [signed-by={}] {url} {}-pgdg main", key.display(), args.os));
         }
         Ok(Sandbox {

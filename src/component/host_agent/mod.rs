@@ -3,6 +3,7 @@
 //! An agent's modules are sent over SSH with each command, so nothing is installed on the host. This
 //! directory has the modules that all agents share. `connection::host_agent` is the client.
 
+use crate::base::builtin;
 use crate::base::shell::{quote, words};
 
 /// Embeds the Python modules `PACKAGE/NAME.py`, relative to the calling file, with their full names.
@@ -13,8 +14,6 @@ macro_rules! python_modules {
 }
 pub(crate) use python_modules;
 
-const NODE_MODULE: (&str, &str) =
-    ("hacluster_node", include_str!("../../../templates/python/hacluster_node.py"));
 const SHARED_MODULES: &[(&str, &str)] = &[
     ("host_agent.process", include_str!("process.py")),
     ("host_agent.protocol", include_str!("protocol.py")),
@@ -28,7 +27,8 @@ pub(crate) fn agent_command(modules: &[(&str, &str)], fields: &str) -> String {
 
 /// Like `agent_command`, for a program that serves no requests and also runs on hosts without PostgreSQL.
 pub(crate) fn python_command(modules: &[(&str, &str)], fields: &str) -> String {
+    let node_module = ("hacluster_node", builtin::template("python/hacluster_node.py"));
     // Linux limits a single argument to 128 KiB, so each module is a separate argument.
-    let modules = std::iter::once(&NODE_MODULE).chain(modules).flat_map(|(name, source)| [*name, *source]);
+    let modules = std::iter::once(&node_module).chain(modules).flat_map(|(name, source)| [*name, *source]);
     format!("python3 -IB -c {} {fields} {}", quote(include_str!("loader.py")), words(modules))
 }

@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::base::builtin;
 use crate::base::shell::quote;
 use crate::component::host_agent::{python_command, python_modules};
 use crate::component::pgbackrest::Instance;
@@ -26,12 +27,7 @@ pub(crate) const EVENTS: Modules =
 pub(crate) const LIMITS: Modules =
     python_modules!("inspector": "response", "prometheus", "openpgp", "limits");
 pub(crate) const ACTIVITY: Modules = python_modules!("inspector": "response", "checks", "states", "activity");
-const RECORDER: Modules = &[
-    ("recorder_store", include_str!("../../../templates/recorder/recorder_store.py")),
-    ("recorder_sql", include_str!("../../../templates/recorder/recorder_sql.py")),
-    ("recorder_gauges", include_str!("../../../templates/recorder/recorder_gauges.py")),
-    ("recorder_statements", include_str!("../../../templates/recorder/recorder_statements.py")),
-];
+const RECORDER: [&str; 4] = ["recorder_store", "recorder_sql", "recorder_gauges", "recorder_statements"];
 const TIMEOUT: Duration = Duration::from_mins(4);
 
 pub(crate) struct Probe<'a> {
@@ -130,8 +126,9 @@ impl Probe<'_> {
             "component": self.instance.map(name),
             "has_prometheus": workspace.inventory.is_monitored() && has_role("monitoring"),
         });
+        let recorder = RECORDER.map(|name| (name, builtin::template(&format!("recorder/{name}.py"))));
         ProbeScript::read_only(python_command(
-            &[RECORDER, self.modules].concat(),
+            &[&recorder, self.modules].concat(),
             &quote(&fields.to_string()),
         ))
     }

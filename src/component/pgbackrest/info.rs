@@ -3,13 +3,17 @@
 
 use serde::Deserialize;
 
+use crate::base::builtin;
 use crate::base::shell::quote;
 
-pub(super) const READER: &str = include_str!("../../../templates/backup/info.pl");
+/// Returns the program as one shell word.
+pub(super) fn quoted_reader() -> String {
+    quote(builtin::template("backup/info.pl"))
+}
 
 /// Returns the command that turns the JSON of `pgbackrest info` into a [`StanzaInfo`].
 pub(super) fn reader_command() -> String {
-    format!("perl -e {} json", quote(READER))
+    format!("perl -e {} json", quoted_reader())
 }
 
 #[derive(Debug, Deserialize)]

@@ -109,5 +109,5 @@ pub(crate) fn server_modules() -> Vec<(&'static str, &'static str)> {
 }
 
 fn agent(modules: &[(&str, &str)], fields: &str) -> String {
-    format!("env PARSE_INFO={} {}", quote(info::READER), agent_command(&[READER, modules].concat(), fields))
+    format!("env PARSE_INFO={} {}", info::quoted_reader(), agent_command(&[READER, modules].concat(), fields))
 }

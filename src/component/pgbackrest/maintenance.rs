@@ -1,7 +1,5 @@
 //! The scripts that create, verify and expire backups, and the parser for their results.
 
-use crate::base::shell::quote;
-
 /// Returns a script that runs `action`, which is `verify` or `expire`. Only `verify` also covers
 /// `[dumps]`, because old dumps expire automatically.
 pub(crate) fn maintenance_script(action: &str) -> String {
@@ -27,7 +25,7 @@ pub(crate) fn start_backup_script(kind: &str) -> String {
 /// Returns a script that waits for the backup, prints its progress line by line, and fails if the
 /// backup fails.
 pub(crate) fn wait_for_backup_script(kind: &str) -> String {
-    let parser = quote(super::info::READER);
+    let parser = super::info::quoted_reader();
     format!(
         "{SKIP_WITHOUT_BACKUPS}unit=pgbackrest-backup@{kind}.service parse_info={parser}\n{}",
         include_str!("ends.sh")
