@@ -26,13 +26,10 @@ mod output;
 mod overrides;
 mod playbooks;
 mod prepare;
-mod promises;
 mod properties;
 mod readme;
 mod reference;
 mod secrets;
-#[path = "lab/run_record.rs"]
-mod run_record;
 #[path = "lab/seed.rs"]
 mod seed;
 mod setting_constraints;

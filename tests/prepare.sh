@@ -121,3 +121,10 @@ python_tools() {
     fi
     PATH=$root/bin:$PATH
 }
+
+# Makes the next debug build embed the playbooks and templates that were added since the last one. Cargo notices only
+# changes to the files that are already embedded.
+embed_new_files() {
+    local binary=${CARGO_TARGET_DIR:-target}/debug/hacluster
+    [[ ! -e $binary || -z $(find playbooks templates -type d -newer "$binary") ]] || touch src/main.rs
+}

@@ -85,3 +85,16 @@ fn every_template_variable_is_documented() {
         }
     }
 }
+
+/// A guarantee that names an unknown measurement could never be filled in. The lab suite checks the names of the drills.
+#[test]
+fn every_promised_measurement_is_taken_by_a_drill() {
+    let source: String =
+        crate::architecture::rust_files("tests/lab").into_iter().map(|(_, text)| text).collect();
+    let promises: toml::Table = include_str!("promises.toml").parse().unwrap();
+    let lists =
+        promises["promise"].as_array().unwrap().iter().filter_map(|promise| promise.get("measurements"));
+    for name in lists.flat_map(|list| list.as_array().unwrap()) {
+        assert!(source.contains(&name.to_string()), "no drill measures {name}");
+    }
+}

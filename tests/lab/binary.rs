@@ -1,30 +1,38 @@
-//! Selects, and if necessary builds, the hacluster binary that the drills test.
+//! Selects the hacluster binary that the drills test.
 
-use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use std::{env, fs};
 
-use crate::command::{Result, TimedCommand};
-use crate::lab::{repository_root, seconds};
-use crate::tier::Tier;
+use data_encoding::HEXLOWER;
+use sha2::{Digest as _, Sha256};
 
-const DEBUG_BINARY: &str = env!("CARGO_BIN_EXE_hacluster");
+use crate::command::Result;
 
-/// Returns `HACLUSTER_LAB_BINARY` if it is set. Otherwise the quick tier uses the debug build, because it would
-/// save less time than a second build takes, and the other tiers use an optimised build.
+/// Returns `HACLUSTER_LAB_BINARY` if it is set, and otherwise a copy of the debug build. The copy keeps a build
+/// during the run from changing the tested program.
 pub fn tested_binary() -> Result<PathBuf> {
-    static BINARY: LazyLock<Result<PathBuf>> = LazyLock::new(|| match env::var_os("HACLUSTER_LAB_BINARY") {
-        Some(path) => Ok(path.into()),
-        None if Tier::of_run() == Tier::Quick => Ok(DEBUG_BINARY.into()),
-        None => build_optimised(),
+    static BINARY: LazyLock<Result<PathBuf>> = LazyLock::new(|| {
+        env::var_os("HACLUSTER_LAB_BINARY").map_or_else(copy_debug_build, |path| Ok(path.into()))
     });
     BINARY.clone()
 }
 
-fn build_optimised() -> Result<PathBuf> {
-    println!("building hacluster with the profile `lab`");
-    let build = [env!("CARGO"), "build", "--quiet", "--locked", "--profile", "lab"];
-    TimedCommand::new(seconds(3600), build).dir(repository_root()).run()?.ok()?;
-    let target = Path::new(DEBUG_BINARY).ancestors().nth(2).ok_or("no target directory")?;
-    Ok(target.join("lab/hacluster"))
+pub fn tested_binary_digest() -> Result<String> {
+    static DIGEST: LazyLock<Result<String>> = LazyLock::new(|| {
+        let bytes = fs::read(tested_binary()?).map_err(|error| format!("the tested binary: {error}"))?;
+        Ok(HEXLOWER.encode(&Sha256::digest(bytes)))
+    });
+    DIGEST.clone()
+}
+
+fn copy_debug_build() -> Result<PathBuf> {
+    let namespace = env::var("HACLUSTER_LAB_NAMESPACE").unwrap_or_else(|_| "hac-lab".to_owned());
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(namespace);
+    let (new, path) = (directory.join("hacluster.new"), directory.join("hacluster"));
+    fs::create_dir_all(&directory)
+        .and_then(|()| fs::copy(env!("CARGO_BIN_EXE_hacluster"), &new))
+        .and_then(|_| fs::rename(&new, &path))
+        .map_err(|error| format!("{}: {error}", path.display()))?;
+    Ok(path)
 }

@@ -190,6 +190,11 @@ impl Lab {
     }
 }
 
+/// Returns a path of the running suite, which stays valid if a build replaces the file.
+pub fn suite_binary() -> PathBuf {
+    format!("/proc/{}/exe", std::process::id()).into()
+}
+
 /// Returns the root directory of the repository.
 pub fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

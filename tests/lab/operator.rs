@@ -48,6 +48,7 @@ impl Stage {
         let other = self.workdir.fresh_clone(&self.lab)?;
         let original = std::mem::replace(&mut self.workdir, other);
         let result = work(self);
+        self.scanner.scan_operator_files(&self.workdir, "state");
         self.workdir = original;
         result
     }

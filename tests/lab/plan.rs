@@ -1,79 +1,101 @@
 //! Selects the drills of a run, and decides their order and the number of labs.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::env;
 use std::time::{Duration, Instant};
 
+use crate::backlog::{Backlog, Urgency};
 use crate::command::{Result, ensure};
-use crate::lab::{is_vagrant, repository_root};
-use crate::operator_dir::read;
-use crate::run_record::RunRecord;
+use crate::lab::is_vagrant;
+use crate::pages::promised_drills;
 use crate::runner::{Drill, DrillResult, should_keep_lab};
 use crate::tier::Tier;
-use crate::{artifacts, drills, progress};
+use crate::{artifacts, drills};
+
+/// The arguments of a run.
+#[derive(Default)]
+pub struct Request {
+    /// Drill names, parts of them, or case IDs. Empty for all drills.
+    pub names: Vec<String>,
+    pub minutes: Option<u64>,
+    /// The commit since which a drill that has passed is not repeated.
+    pub since: Option<String>,
+}
+
+/// Drills that are equally urgent. The labs finish one batch before they start the next.
+pub struct Batch {
+    pub drills: Vec<Drill>,
+    pub lab_count: usize,
+}
 
 pub struct RunPlan {
-    /// The drills that run first, while no other lab runs.
-    pub alone: Vec<Drill>,
-    /// The drills that the labs divide among themselves.
-    pub shared: Vec<Drill>,
-    /// The drills that every lab runs at its end.
-    pub last: Vec<Drill>,
-    /// The results of the drills that are skipped, or that passed before the run was resumed.
-    pub settled: Vec<DrillResult>,
+    pub batches: Vec<Batch>,
+    /// The results of the selected drills that do not belong to the run's tier.
+    pub skipped: Vec<DrillResult>,
     pub lab_count: usize,
     pub is_whole_tier: bool,
-    /// The time after which only the last drills start.
+    /// The selected drills of the run's tier, whether or not they are due.
+    drills: Vec<Drill>,
+    backlog: Backlog,
     deadline: Option<Instant>,
 }
 
 impl RunPlan {
-    /// Plans the drills that match `names`, or all drills if `names` is empty. Returns `None` if none matches.
-    pub fn new(all: &[Drill], names: &[String]) -> Result<Option<Self>> {
+    /// Returns `None` if no drill matches the request.
+    pub fn new(all: &[Drill], request: &Request) -> Result<Option<Self>> {
         let tier = env::var("HACLUSTER_LAB").unwrap_or_default();
         let is_known = ["", "quick", "full", "soak", "vagrant"].contains(&tier.as_str());
         ensure!(is_known, "HACLUSTER_LAB is quick, full, soak or vagrant, not '{tier}'");
-        let selected = progress::shard(select(all, names))?;
+        let (selected, is_whole_tier) = (select(all, &request.names), request.names.is_empty());
         if selected.is_empty() {
             return Ok(None);
         }
-        let has_phases =
-            ["HACLUSTER_LAB_PHASES", "HACLUSTER_YEAR_STEPS"].iter().any(|name| env::var_os(name).is_some());
-        let is_recorded =
-            ["HACLUSTER_LAB_RESULTS", "HACLUSTER_LAB_RECORD"].iter().any(|name| env::var_os(name).is_some());
-        ensure!(!(has_phases && is_recorded), "the result of a part of a drill cannot be recorded");
-        let is_whole_tier = selected.len() == all.len();
-        let is_parallel = names.is_empty() && Tier::of_run() == Tier::Full && !should_keep_lab();
+        let is_parallel = is_whole_tier && Tier::of_run() == Tier::Full && !should_keep_lab();
         let lab_count = count_from("HACLUSTER_LAB_PARALLEL", if is_parallel { 2 } else { 1 })?;
-        let (times, promises) = (count_from("HACLUSTER_LAB_TIMES", 1)?, promised_drills()?);
-        let unknown = promises.iter().find(|name| all.iter().all(|drill| drill.name != *name));
-        ensure!(unknown.is_none(), "tests/promises.toml names the unknown drill {unknown:?}");
-        let mut settled = Vec::new();
-        let mut pending = |drills: &[Drill], can_resume: bool| -> Vec<Drill> {
-            let mut pending = Vec::new();
-            for drill in drills.iter().filter(|drill| selected.iter().any(|other| other.name == drill.name)) {
-                let skipped = skip_reason(drill, !names.is_empty(), &promises);
-                let skipped = skipped.map(|reason| DrillResult::skipped(*drill, reason));
-                match skipped.or_else(|| progress::earlier_pass(drill).filter(|_| can_resume)) {
-                    Some(result) => settled.push(result),
-                    None => pending.extend(vec![*drill; times]),
-                }
+        let (promised, backlog) = (promised_drills()?, Backlog::read(request.since.as_deref())?);
+        let (mut drills, mut skipped) = (Vec::new(), Vec::new());
+        for drill in selected {
+            match skip_reason(&drill, !is_whole_tier, &promised) {
+                Some(reason) => skipped.push(DrillResult::skipped(drill, reason)),
+                None => drills.push(drill),
             }
-            pending
-        };
-        let (alone, mut shared) = (pending(&drills::alone(), true), pending(&drills::shared(), true));
-        // The last drills inspect the output of the others, so they run again if any of those runs.
-        let last = pending(drills::LAST, alone.is_empty() && shared.is_empty());
-        if lab_count > 1 {
-            sort_longest_first(&mut shared)?;
         }
-        let minutes = count_from("HACLUSTER_LAB_MINUTES", 0)? as u64;
-        let deadline = (minutes > 0).then(|| Instant::now() + Duration::from_mins(minutes));
-        Ok(Some(Self { alone, shared, last, settled, lab_count, is_whole_tier, deadline }))
+        let mut due = drills.clone();
+        due.retain(|drill| request.since.is_none() || !matches!(backlog.urgency(drill), Urgency::Passed(_)));
+        let times = count_from("HACLUSTER_LAB_TIMES", 1)?;
+        let due: Vec<Drill> = due.into_iter().flat_map(|drill| vec![drill; times]).collect();
+        let urgency = |drill: &Drill| request.minutes.map(|_| backlog.urgency(drill));
+        let mut batches = into_batches(due, urgency, lab_count);
+        // The labs finish together if they start with the longest drills.
+        for batch in batches.iter_mut().filter(|batch| batch.lab_count > 1) {
+            batch.drills.sort_by_key(|drill| Reverse(backlog.estimate(drill)));
+        }
+        let deadline = request.minutes.map(|minutes| Instant::now() + Duration::from_mins(minutes));
+        Ok(Some(Self { batches, skipped, lab_count, is_whole_tier, drills, backlog, deadline }))
     }
 
-    pub fn has_time_left(&self) -> bool {
-        self.deadline.is_none_or(|deadline| Instant::now() < deadline)
+    /// Returns whether the drill is expected to end within the run's minutes.
+    pub fn has_time_for(&self, drill: &Drill) -> bool {
+        self.deadline.is_none_or(|deadline| Instant::now() + self.backlog.estimate(drill) <= deadline)
     }
+
+    pub fn print_backlog(&self) {
+        self.backlog.print(&self.drills, self.lab_count);
+    }
+}
+
+fn into_batches(
+    drills: Vec<Drill>,
+    urgency: impl Fn(&Drill) -> Option<Urgency>,
+    lab_count: usize,
+) -> Vec<Batch> {
+    let mut groups: BTreeMap<_, Vec<Drill>> = BTreeMap::new();
+    for drill in drills {
+        groups.entry((urgency(&drill), drills::runs_alone(&drill))).or_default().push(drill);
+    }
+    let batch = |((_, is_alone), drills)| Batch { drills, lab_count: if is_alone { 1 } else { lab_count } };
+    groups.into_iter().map(batch).collect()
 }
 
 /// Returns the drills that match `names` by drill name or case ID.
@@ -100,22 +122,6 @@ fn skip_reason(drill: &Drill, is_named: bool, promised: &[String]) -> Option<&'s
         (Tier::Soak, _) if !is_named && !is_promised => Some("measures no guarantee"),
         _ => None,
     }
-}
-
-/// Returns the drills whose results `docs/reference/guarantees.md` shows.
-fn promised_drills() -> Result<Vec<String>> {
-    let text = read(&repository_root().join("tests/promises.toml"))?;
-    let table: toml::Table = text.parse().map_err(|error| format!("tests/promises.toml: {error}"))?;
-    let promises = table.get("promise").and_then(toml::Value::as_array).into_iter().flatten();
-    Ok(promises.filter_map(|promise| Some(promise.get("drill")?.as_str()?.to_owned())).collect())
-}
-
-/// Sorts by the recorded durations, so that the labs finish together. A drill without a record counts as long.
-fn sort_longest_first(drills: &mut [Drill]) -> Result {
-    let run = RunRecord::read("full")?;
-    let duration = |drill: &Drill| run.drills.get(drill.name).map_or(f64::MAX, |record| record.run_seconds);
-    drills.sort_by(|first, second| duration(second).total_cmp(&duration(first)));
-    Ok(())
 }
 
 fn count_from(variable: &str, default: usize) -> Result<usize> {

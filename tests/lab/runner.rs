@@ -1,24 +1,23 @@
 //! Runs drills in one or more labs, and collects and reports their results.
 
-use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::command::{Result, ensure, slowdown_factor};
+use crate::command::{Result, slowdown_factor};
 use crate::fixture::StartState;
 use crate::lab::is_vagrant;
 use crate::observed::{self, run_with_checks};
-use crate::plan::RunPlan;
+use crate::plan::{Batch, RunPlan};
 use crate::priority::RaisedPriority;
 use crate::queue::Queue;
+use crate::recorder::Recorder;
 use crate::run_record::{DrillRecord, Verdict};
+use crate::secret_scanner::SecretScanner;
 use crate::stage::Stage;
 use crate::table::{self, verdict_label};
 use crate::tier::Tier;
-use crate::{matrix, progress};
-
-const OUT_OF_TIME: &str = "not started within HACLUSTER_LAB_MINUTES";
+use crate::{drills, failure, matrix, signals};
 
 /// An end-to-end test scenario that runs on real hosts.
 #[derive(Debug, Clone, Copy)]
@@ -38,6 +37,7 @@ pub struct Drill {
 }
 
 /// The outcome of one drill, which is one row of the results table.
+#[derive(Clone)]
 pub struct DrillResult {
     pub drill: Drill,
     pub summary: String,
@@ -46,14 +46,7 @@ pub struct DrillResult {
 
 impl DrillResult {
     pub fn skipped(drill: Drill, reason: &str) -> Self {
-        let record = DrillRecord {
-            verdict: Verdict::Skipped,
-            setup_seconds: 0.0,
-            run_seconds: 0.0,
-            slowdown: slowdown_factor(),
-            measurements: BTreeMap::new(),
-        };
-        Self { drill, summary: reason.to_owned(), record }
+        Self { drill, summary: reason.to_owned(), record: DrillRecord::default() }
     }
 }
 
@@ -73,74 +66,88 @@ pub fn coverage_problems(drills: &[Drill]) -> Vec<String> {
 }
 
 /// Runs the drills of `plan`, and prints the results. Returns whether no drill failed.
-pub fn run_suite(mut plan: RunPlan) -> Result<bool> {
+pub fn run_suite(plan: &RunPlan) -> Result<bool> {
     let start = Instant::now();
-    let mut results = std::mem::take(&mut plan.settled);
-    if !plan.alone.is_empty() || !plan.shared.is_empty() || !plan.last.is_empty() {
-        results.extend(run_in_labs(&plan)?);
+    let mut results = plan.skipped.clone();
+    if !plan.batches.is_empty() {
+        results.extend(run_in_labs(plan)?);
     }
-    table::print_drills(&results);
-    table::print_cases(&results, plan.is_whole_tier && Tier::of_run() == Tier::Full);
-    progress::publish(&results)?;
+    // A whole tier skips too many drills to list them.
+    let is_shown = |result: &&DrillResult| !plan.is_whole_tier || result.record.verdict != Verdict::Skipped;
+    let shown: Vec<_> = results.iter().filter(is_shown).cloned().collect();
+    table::print_drills(&shown);
+    table::print_cases(&shown, plan.is_whole_tier && Tier::of_run() == Tier::Full);
+    table::print_skip_reasons(&results);
     let count = |verdict| results.iter().filter(|result| result.record.verdict == verdict).count();
     let (passed, failed, skipped) = (count(Verdict::Passed), count(Verdict::Failed), count(Verdict::Skipped));
     println!("\nlab suite: {:.0} s", start.elapsed().as_secs_f64());
     println!("{passed} passed, {failed} failed, {skipped} skipped");
-    let remaining = results.iter().filter(|result| result.summary == OUT_OF_TIME).count();
-    ensure!(remaining == 0, "the run is incomplete: {remaining} drills were {OUT_OF_TIME}");
     Ok(failed == 0)
 }
 
 fn run_in_labs(plan: &RunPlan) -> Result<Vec<DrillResult>> {
-    let mut stages = (0..plan.lab_count).map(Stage::new).collect::<Result<Vec<_>>>()?;
-    let priority = RaisedPriority::acquire();
-    let mut results: Vec<_> =
-        plan.alone.iter().map(|drill| run_if_time_is_left(&mut stages[0], *drill, plan)).collect();
-    // The other drills of the quick tier send too little load to need it.
-    let _priority = priority.filter(|_| Tier::of_run() != Tier::Quick);
-    let queue = &Queue::new(plan.shared.clone());
-    thread::scope(|scope| {
-        let start = |stage| scope.spawn(move || run_lab(stage, queue, plan));
-        let jobs: Vec<_> = stages.into_iter().map(start).collect();
-        // A panic inside a drill has already become its result. Any other panic is propagated,
-        // because results would be missing.
-        results
-            .extend(jobs.into_iter().flat_map(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic))));
-    });
+    let recorder = Recorder::new()?;
+    crate::binary::tested_binary()?;
+    let stages = (0..plan.lab_count).map(|number| Stage::new(number, !plan.is_whole_tier));
+    let mut stages = stages.collect::<Result<Vec<_>>>()?;
+    let mut results = Vec::new();
+    for batch in &plan.batches {
+        let (used, idle) = stages.split_at_mut(batch.lab_count);
+        idle.iter_mut().for_each(shut_down);
+        results.extend(run_batch(used, batch, plan, &recorder));
+    }
+    for stage in &mut stages {
+        if should_keep_lab() {
+            println!("the lab stays up (HACLUSTER_LAB_KEEP=1); end it with tests/lab/lab down");
+            println!("its cluster.toml and secrets.toml: {}", stage.workdir.path("").display());
+        } else {
+            shut_down(stage);
+        }
+    }
     Ok(results)
 }
 
-/// Runs drills from the queue and then the last ones, and shuts the lab down unless it is to be kept.
-fn run_lab(mut stage: Stage, queue: &Queue, plan: &RunPlan) -> Vec<DrillResult> {
-    let mut results = Vec::new();
-    while let Some(drill) = queue.take(stage.state()) {
-        results.push(run_if_time_is_left(&mut stage, drill, plan));
-    }
-    results.extend(plan.last.iter().map(|drill| run_drill(&mut stage, *drill)));
-    if should_keep_lab() {
-        println!("the lab stays up (HACLUSTER_LAB_KEEP=1); end it with tests/lab/lab down");
-        println!("its cluster.toml and secrets.toml: {}", stage.workdir.path("").display());
-    } else if let Err(error) = stage.shut_down() {
-        eprintln!("the lab did not go down: {error}");
-    }
-    results
+fn shut_down(stage: &mut Stage) {
+    stage.shut_down().map_or_else(|error| eprintln!("the lab did not go down: {error}"), drop);
 }
 
-fn run_if_time_is_left(stage: &mut Stage, drill: Drill, plan: &RunPlan) -> DrillResult {
-    if plan.has_time_left() { run_drill(stage, drill) } else { DrillResult::skipped(drill, OUT_OF_TIME) }
+fn run_batch(stages: &mut [Stage], batch: &Batch, plan: &RunPlan, recorder: &Recorder) -> Vec<DrillResult> {
+    // The other drills of the quick tier send too little load to need it.
+    let needs_priority = Tier::of_run() != Tier::Quick || batch.drills.iter().any(drills::runs_alone);
+    let _priority = needs_priority.then(RaisedPriority::acquire);
+    let queue = Queue::new(batch.drills.clone());
+    let drain = |stage: &mut Stage| {
+        let mut results = Vec::new();
+        while let Some(drill) = queue.take(stage.state()) {
+            results.push(if plan.has_time_for(&drill) {
+                run_drill(stage, drill, recorder)
+            } else {
+                DrillResult::skipped(drill, "no time left")
+            });
+        }
+        results
+    };
+    thread::scope(|scope| {
+        let jobs: Vec<_> = stages.iter_mut().map(|stage| scope.spawn(|| drain(stage))).collect();
+        // A panic inside a drill has already become its result. Any other panic is propagated,
+        // because results would be missing.
+        jobs.into_iter().flat_map(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
+    })
 }
 
-fn run_drill(stage: &mut Stage, drill: Drill) -> DrillResult {
+fn run_drill(stage: &mut Stage, drill: Drill, recorder: &Recorder) -> DrillResult {
     let was_reported = stage.is_broken(drill.start_state);
+    stage.scanner = SecretScanner::start();
     let start = Instant::now();
-    let prepared = catch_panic(|| stage.prepare(drill.start_state, drill.modifies_hosts));
+    let prepared = catch_panic(|| stage.prepare(drill.start_state));
     let setup_seconds = rounded(start.elapsed());
     let start = Instant::now();
     let result = match prepared {
-        Ok(()) => catch_panic(|| run_with_checks(stage, &drill)),
+        Ok(()) => run_and_scan(stage, &drill),
         Err(error) => Err(format!("could not be prepared: {error}")),
     };
     let run_seconds = rounded(start.elapsed());
+    signals::stop_if_interrupted();
     let (verdict, summary) = match result {
         Ok(summary) => (Verdict::Passed, summary),
         Err(error) => handle_error(stage, drill.name, &error, !was_reported),
@@ -148,14 +155,34 @@ fn run_drill(stage: &mut Stage, drill: Drill) -> DrillResult {
     if drill.modifies_hosts || verdict != Verdict::Passed {
         stage.mark_modified();
     }
-    let label = verdict_label(verdict);
+    let record = DrillRecord {
+        verdict,
+        failure: if verdict == Verdict::Failed { summary.clone() } else { String::new() },
+        commit: String::new(),
+        date: jiff::Timestamp::now().strftime("%FT%RZ").to_string(),
+        setup_seconds,
+        run_seconds,
+        cores: thread::available_parallelism().map_or(0, usize::from),
+        slowdown: slowdown_factor(),
+        measurements: std::mem::take(&mut stage.measurements),
+    };
+    let mut result = DrillResult { drill, summary, record };
+    if let Err(error) = recorder.add(&result) {
+        (result.record.verdict, result.summary) = (Verdict::Failed, format!("not recorded: {error}"));
+    }
+    let (label, summary) = (verdict_label(result.record.verdict), &result.summary);
     println!("{label} {} ({run_seconds:.1} s, prepared in {setup_seconds:.1} s): {summary}", drill.name);
-    let measurements = std::mem::take(&mut stage.measurements);
-    let record =
-        DrillRecord { verdict, setup_seconds, run_seconds, slowdown: slowdown_factor(), measurements };
-    let result = DrillResult { drill, summary, record };
-    progress::append(&result).unwrap_or_else(|error| eprintln!("not recorded: {error}"));
     result
+}
+
+/// Runs a drill, and fails it if it has leaked a secret.
+fn run_and_scan(stage: &mut Stage, drill: &Drill) -> Result<String> {
+    let result = catch_panic(|| run_with_checks(stage, drill));
+    match (result, catch_panic(|| stage.ensure_no_leaks())) {
+        (result, Ok(())) => result,
+        (Ok(_), Err(leak)) => Err(leak),
+        (Err(error), Err(leak)) => Err(format!("{error}\n{leak}")),
+    }
 }
 
 fn rounded(duration: Duration) -> f64 {
@@ -174,7 +201,7 @@ fn handle_error(stage: &Stage, name: &str, error: &str, should_report: bool) -> 
     if should_report {
         print_diagnostics(stage, name, error);
     }
-    (Verdict::Failed, error.lines().next().unwrap_or_default().chars().take(150).collect())
+    (Verdict::Failed, failure::summarize(&stage.scanner.patterns().redact(error)))
 }
 
 /// Runs `work` and converts a panic into an error, so that the lab is still shut down afterwards.

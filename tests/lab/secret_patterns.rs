@@ -37,6 +37,11 @@ impl SecretPatterns {
         found.map(|(_, name)| name.as_str()).collect()
     }
 
+    /// Replaces the patterns in `text` with the names of their secrets.
+    pub fn redact(&self, text: &str) -> String {
+        self.names.iter().fold(text.to_owned(), |text, (form, name)| text.replace(form, &format!("[{name}]")))
+    }
+
     /// Returns all patterns, one per line.
     pub fn lines(&self) -> String {
         self.names.keys().map(String::as_str).collect::<Vec<_>>().join("\n")

@@ -1,5 +1,7 @@
 //! Searches for leaked secrets in command output, process arguments and environments, systemd
 //! journals, and readable files.
+//!
+//! Each drill has its own scanner, and ends with `find_new_leaks`. A few drills also call `finish`, which searches more.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,8 +10,9 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use crate::command::{Output, Result};
-use crate::lab::{HOSTS, Lab};
+use crate::command::{Output, Result, ensure};
+use crate::inserter::unix_time;
+use crate::lab::{HOSTS, Lab, is_vagrant, seconds};
 use crate::operator_dir::OperatorDir;
 use crate::secret_patterns::SecretPatterns;
 
@@ -24,6 +27,8 @@ static OWN_CGROUPS: LazyLock<String> =
 #[derive(Debug, Default)]
 pub struct SecretScanner {
     interval: Duration,
+    /// The Unix time at which the scanner was created.
+    started_at: f64,
     /// The patterns of every secret seen so far, including those that have been rotated.
     patterns: Mutex<SecretPatterns>,
     outputs: Mutex<Vec<(String, String)>>,
@@ -46,10 +51,10 @@ impl SecretScanner {
 
     /// Creates a scanner that samples processes at the given interval.
     pub fn with_interval(interval: Duration) -> Arc<Self> {
-        Arc::new(Self { interval, ..Self::default() })
+        Arc::new(Self { interval, started_at: unix_time(), ..Self::default() })
     }
 
-    /// Records the output of a hacluster command, which `finish` searches.
+    /// Records the output of a hacluster command, for the final search.
     pub fn record_output(&self, output: &Output) {
         lock(&self.outputs).push((output.command_line.clone(), output.combined()));
     }
@@ -124,14 +129,31 @@ impl SecretScanner {
         }
     }
 
-    /// Searches the systemd journals of all reachable hosts. Call this before the disks are
-    /// discarded, because the journals are lost with them.
-    pub fn scan_journals(&self, lab: &Lab) {
-        for (host, output) in HOSTS.iter().map(|h| (h, search_host(lab, h, &self.patterns(), SEARCH_JOURNAL)))
-        {
-            let Ok(output) = output else { continue };
-            self.record_search_output(host, &output);
+    /// Runs search scripts on all hosts that have power.
+    fn scan_hosts(&self, lab: &Lab, script: &str) -> Result {
+        let patterns = self.patterns();
+        if patterns.count() == 0 {
+            return Ok(());
         }
+        let search = |host| {
+            search_host(lab, host, &patterns, script).map(|output| self.record_search_output(host, &output))
+        };
+        thread::scope(|scope| {
+            let jobs = HOSTS.map(|host| scope.spawn(move || search(host)));
+            jobs.into_iter()
+                .try_for_each(|job| job.join().unwrap_or_else(|_| Err("the search panicked".to_owned())))
+        })
+    }
+
+    /// Searches the files below `directory` in the operator's directory, for all secrets that it has now.
+    pub fn scan_operator_files(&self, workdir: &OperatorDir, directory: &str) {
+        self.add_secrets(workdir.secrets().map(|secrets| secrets.sensitive_values()).unwrap_or_default());
+        let patterns = self.patterns();
+        visit_files(&workdir.path(directory), &mut |path, text| {
+            for name in patterns.find_in(text) {
+                self.record_leak(format!("{name} in {}", path.display()));
+            }
+        });
     }
 
     /// Processes the output of a search on a host. A line `lines N` adds to the journal line count;
@@ -145,26 +167,33 @@ impl SecretScanner {
         }
     }
 
-    /// Searches the recorded outputs, the operator's directory and the hosts, and returns all leaks
-    /// found so far.
+    /// Returns the leaks since the scanner's creation: in outputs, processes, hacluster's state directory, the hosts'
+    /// journals, and files that other users of a host can read.
+    pub fn find_new_leaks(&self, lab: &Lab, workdir: &OperatorDir) -> Result<Vec<String>> {
+        self.scan_operator_files(workdir, "state");
+        self.scan_hosts(
+            lab,
+            &format!("since={:.0}\n{SEARCH_JOURNAL}\n{SEARCH_READABLE_FILES}", self.started_at.floor()),
+        )?;
+        Ok(self.all_leaks())
+    }
+
+    /// Like `find_new_leaks`, for the whole life of the hosts, all of the operator's files, and temporary files of any mode.
     pub fn finish(&self, lab: &Lab, workdir: &OperatorDir) -> Result<Vec<String>> {
         self.add_secrets(workdir.secrets()?.sensitive_values());
+        self.scan_operator_files(workdir, "");
+        self.scan_hosts(lab, &format!("{SEARCH_JOURNAL}\n{SEARCH_FILES}"))?;
+        Ok(self.all_leaks())
+    }
+
+    fn all_leaks(&self) -> Vec<String> {
         let patterns = self.patterns();
         for (line, output) in lock(&self.outputs).iter() {
             for name in patterns.find_in(output) {
                 self.record_leak(format!("{name} in the output of `{line}`"));
             }
         }
-        visit_files(&workdir.path(""), &mut |path, text| {
-            for name in patterns.find_in(text) {
-                self.record_leak(format!("{name} in {}", path.display()));
-            }
-        });
-        for host in HOSTS {
-            self.record_search_output(host, &search_host(lab, host, &patterns, SEARCH_JOURNAL)?);
-            self.record_search_output(host, &search_host(lab, host, &patterns, SEARCH_FILES)?);
-        }
-        Ok(lock(&self.leaks).iter().cloned().collect())
+        lock(&self.leaks).iter().cloned().collect()
     }
 
     pub fn output_count(&self) -> usize {
@@ -172,7 +201,7 @@ impl SecretScanner {
     }
 
     /// Verifies that the journal, file and process searches each find a planted value.
-    pub fn self_test(lab: &Lab) -> Result {
+    pub fn self_test(lab: &Lab, workdir: &OperatorDir) -> Result {
         let locations = ["journal", "file", "argument", "environment"];
         let planted = |location: &str| format!("planted-as-{location}-3f1c9e0d7b52");
         let mut patterns = SecretPatterns::default();
@@ -180,6 +209,8 @@ impl SecretScanner {
             patterns.add(location, &planted(location));
         }
         let [journal, file, argument, environment] = locations.map(planted);
+        let of_one_drill = Self::start();
+        of_one_drill.add_secrets(locations.map(|location| (location.to_owned(), planted(location))));
         lab.sh(
             "node1",
             &format!(
@@ -188,7 +219,12 @@ impl SecretScanner {
         )?;
         let journal = search_host(lab, "node1", &patterns, SEARCH_JOURNAL)?;
         let files = search_host(lab, "node1", &patterns, SEARCH_FILES)?;
+        let new_leaks = of_one_drill.find_new_leaks(lab, workdir)?.concat();
         lab.sh("node1", "rm /tmp/drill-planted")?;
+        ensure!(
+            new_leaks.contains("node1: journal: ") && new_leaks.contains("/tmp/drill-planted"),
+            "the search after a drill misses a planted value: {new_leaks}"
+        );
         let probe = Self::default();
         let shell = lab
             .start("node2", &format!("DRILL={environment} sleep 8 & sh -c 'sleep 8; :' {argument}; wait"))?;
@@ -247,9 +283,14 @@ fn environment_without_intended_secrets(process: &Path) -> Vec<u8> {
 }
 
 /// A script that prints `lines N` with the size of the journal, followed by each journal line that
-/// contains a secret.
-const SEARCH_JOURNAL: &str = "journalctl -q --no-pager -o verbose --output-fields=MESSAGE,_CMDLINE >$d/journal; echo \"lines $(wc -l <$d/journal)\"
+/// contains a secret. If `$since` is set, the search starts at that Unix time.
+const SEARCH_JOURNAL: &str = "journalctl -q --no-pager ${since:+--since=@$since} -o verbose --output-fields=MESSAGE,_CMDLINE >$d/journal; echo \"lines $(wc -l <$d/journal)\"
 grep -aFf $d/values $d/journal | sed 's/^/journal: /' | cut -c-300";
+
+/// A script that lists the files that have changed since the Unix time `$since`, contain a secret, and are readable by
+/// all users.
+const SEARCH_READABLE_FILES: &str = "find / /run /tmp -xdev '(' -type d ! -perm -o+x -o -path /srv/repo -o -path /usr/lib -o -path /usr/share ')' \
+-prune -o -type f -perm -o+r -newerct @$since -print0 2>/dev/null | xargs -0r grep -salFf $d/values | sort -u | sed 's/^/a readable file has it: /'";
 
 /// A script that lists the files that contain a secret. It searches world-readable files, files in
 /// hacluster's own directories whose mode allows more than 0640, and runtime, temporary and log
@@ -265,13 +306,19 @@ find /run /tmp /var/tmp /var/log ! -path \"$d/*\" -type f -size -20M ! -path '/r
 const RESULTS_MARKER: &str = "the-search-begins\n";
 
 /// Runs a search script on a host and returns its results. The patterns are sent on standard input
-/// and stored in a directory with mode 0700.
+/// and stored in a directory with mode 0700. A host without power has no results.
 fn search_host(lab: &Lab, host: &str, patterns: &SecretPatterns, search_script: &str) -> Result<String> {
     let script = format!(
         "d=$(mktemp -d /run/drill.XXXXXX); trap 'rm -rf $d' EXIT; cat >$d/values <<'END'\n{}\nEND\necho {RESULTS_MARKER}{search_script}\n",
         patterns.lines()
     );
-    let stdout = lab.sh(host, &script)?;
+    // Entering a container also works if a drill has cut off its network or its SSH server.
+    let method = if is_vagrant() { "sh" } else { "enter" };
+    let output = lab.command(seconds(120), &[method, host, "sh", "-s"]).stdin(script).run()?;
+    if output.stderr.contains(&format!("{host} is off")) {
+        return Ok(String::new());
+    }
+    let stdout = output.ok()?.stdout;
     let (_, found) =
         stdout.split_once(RESULTS_MARKER).ok_or_else(|| format!("{host} did not search: {stdout}"))?;
     Ok(found.to_owned())

@@ -6,19 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cluster::ClusterClient;
-use crate::command::{Output, Result};
+use crate::command::{Output, Result, ensure};
 use crate::fixture::{Fixture, StartState};
 use crate::lab::{HOSTS, HostOs, Lab, is_vagrant, seconds};
 use crate::observed::OutageLimits;
 use crate::operator_dir::{OperatorDir, Secrets, read};
+use crate::saved_fixtures::SavedFixture;
 use crate::secret_scanner::SecretScanner;
 
 /// The timeout of a hacluster command. It allows for a first `apply` on two cores, half of which is
 /// spent installing packages on four hosts.
 pub const APPLY_TIMEOUT: Duration = Duration::from_mins(7);
-
-/// The operator's files that belong to a snapshot of the hosts.
-const SNAPSHOT_FILES: [&str; 2] = ["cluster.toml", "secrets.toml"];
 
 /// The environment that consecutive drills share: a lab, an operator's directory and a secret
 /// scanner.
@@ -35,8 +33,10 @@ pub struct Stage {
     state: Option<StartState>,
     /// Whether this run has started the lab. Until then, it may hold the leftovers of a demo or a crashed run.
     is_up: bool,
-    /// The contents of `SNAPSHOT_FILES` for each fixture that has a snapshot.
-    snapshots: BTreeMap<StartState, Vec<String>>,
+    /// The fixtures of which the running lab has a snapshot.
+    snapshots: BTreeMap<StartState, SavedFixture>,
+    /// Whether a fixture that another hacluster binary has built is updated with `apply`, instead of built again.
+    can_update_fixtures: bool,
     /// The errors of the fixtures that could not be built. No drill tries to build them again.
     broken_fixtures: BTreeMap<StartState, String>,
     /// The output of the most recent hacluster command.
@@ -45,7 +45,7 @@ pub struct Stage {
 
 impl Stage {
     /// Prepares this machine and creates the drill environment for the lab with this number.
-    pub fn new(number: usize) -> Result<Self> {
+    pub fn new(number: usize, can_update_fixtures: bool) -> Result<Self> {
         let lab = Lab::new(number);
         lab.run(seconds(900), &["prepare"])?;
         Ok(Self {
@@ -57,6 +57,7 @@ impl Stage {
             state: None,
             is_up: false,
             snapshots: BTreeMap::new(),
+            can_update_fixtures,
             broken_fixtures: BTreeMap::new(),
             last_output: None,
         })
@@ -87,23 +88,20 @@ impl Stage {
         self.lab.control(&[&["up"], hosts].concat()).map(drop)
     }
 
-    /// Brings the hosts into a drill's start state, and takes a snapshot if the drill may modify
-    /// them.
-    pub fn prepare(&mut self, state: StartState, modifies_hosts: bool) -> Result {
+    /// Brings the hosts into a drill's start state.
+    pub fn prepare(&mut self, state: StartState) -> Result {
         self.last_output = None;
         let Some(fixture) = state.fixture() else { return self.renew_hosts(state) };
         if let Some(error) = self.broken_fixtures.get(&state) {
             return Err(error.clone());
         }
         if self.state != Some(state) {
-            if self.snapshots.contains_key(&state) {
-                self.restore(state, &fixture)?;
+            self.leave_hosts(state.host_os())?;
+            if self.load_snapshot(state)? {
+                self.restore(state, &fixture).inspect_err(|_| SavedFixture::forget(&self.lab, &fixture))?;
             } else {
                 self.build(state, &fixture)?;
             }
-        }
-        if modifies_hosts && !self.snapshots.contains_key(&state) {
-            self.take_snapshot(state, &fixture)?;
         }
         self.state = Some(state);
         if state == StartState::Synchronous {
@@ -113,36 +111,35 @@ impl Stage {
     }
 
     fn build(&mut self, state: StartState, fixture: &Fixture) -> Result {
-        self.prepare(fixture.parent, true)?;
+        self.prepare(fixture.parent)?;
         self.mark_modified();
-        (fixture.build)(self).inspect_err(|error| {
-            let summary =
-                format!("no fixture {}: {}", fixture.name, error.lines().next().unwrap_or_default());
+        // A snapshot would hide a leak from the drills that restore it.
+        let built = (fixture.build)(self).and_then(|()| self.ensure_no_leaks());
+        built.inspect_err(|error| {
+            let summary = format!("no fixture {}: {}", fixture.name, crate::failure::summarize(error));
             self.broken_fixtures.insert(state, summary);
-        })
+        })?;
+        self.take_snapshot(state, fixture)
     }
 
-    /// Scans the journals of the hosts, which are about to be discarded, and selects the system of the next ones.
-    fn leave_hosts(&mut self, next: HostOs) {
-        if self.is_up {
-            self.scanner.scan_journals(&self.lab);
+    /// Selects the system of the next hosts. Removes the lab if it cannot be used for them.
+    fn leave_hosts(&mut self, next: HostOs) -> Result {
+        // Hosts that run containers need another kind of store.
+        if !self.is_up || [self.lab.os, next].contains(&HostOs::TrixieWithContainers) {
+            self.shut_down()?;
         }
-        self.mark_modified();
-        self.lab.os = next;
+        (self.state, self.is_up, self.lab.os) = (None, true, next);
+        Ok(())
     }
 
     fn renew_hosts(&mut self, state: StartState) -> Result {
-        // Hosts that run containers need another kind of store, and Vagrant's snapshots end with their machines.
-        let oses = [self.lab.os, state.host_os()];
-        let can_keep_snapshots = self.is_up && !is_vagrant() && !oses.contains(&HostOs::TrixieWithContainers);
-        self.leave_hosts(state.host_os());
-        if can_keep_snapshots {
+        // Vagrant's snapshots end with their machines.
+        self.is_up &= !is_vagrant();
+        self.leave_hosts(state.host_os())?;
+        if !is_vagrant() {
             self.lab.control(&["clear"])?;
-        } else {
-            self.shut_down()?;
         }
         self.lab.up()?;
-        self.is_up = true;
         // A new cluster gets new secrets. An old CA would also work with new hosts, but a ledger
         // without its secrets is an error by design.
         self.workdir = OperatorDir::new(&self.lab)?;
@@ -164,22 +161,47 @@ impl Stage {
     }
 
     fn take_snapshot(&mut self, state: StartState, fixture: &Fixture) -> Result {
-        self.mark_modified();
         self.lab.control(&["off"])?;
         self.lab.control(&["snapshot", fixture.name])?;
-        let files = SNAPSHOT_FILES.iter().map(|name| read(&self.workdir.path(name)));
-        self.snapshots.insert(state, files.collect::<Result<_>>()?);
+        let [inventory, secrets] =
+            ["cluster.toml", "secrets.toml"].map(|name| read(&self.workdir.path(name)));
+        let saved = SavedFixture::new(&self.lab, inventory?, secrets?, self.snapshots.get(&fixture.parent))?;
+        saved.save(&self.lab, fixture)?;
+        self.snapshots.insert(state, saved);
         self.boot()
     }
 
+    /// Loads the saved snapshots of a fixture and its parent into the lab. Returns false if there are none.
+    fn load_snapshot(&mut self, state: StartState) -> Result<bool> {
+        let Some(fixture) = state.fixture().filter(|_| !self.snapshots.contains_key(&state)) else {
+            return Ok(true);
+        };
+        let saved = SavedFixture::find(&self.lab, &fixture);
+        let saved = saved.filter(|saved| self.can_update_fixtures || saved.is_built_by_tested_binary());
+        let Some(saved) = saved else { return Ok(false) };
+        if !self.load_snapshot(fixture.parent)? {
+            return Ok(false);
+        }
+        self.lab.control(&["load", fixture.name])?;
+        self.snapshots.insert(state, saved);
+        Ok(true)
+    }
+
     fn restore(&mut self, state: StartState, fixture: &Fixture) -> Result {
-        self.leave_hosts(state.host_os());
+        let saved = self.snapshots[&state].clone();
         self.lab.control(&["restore", fixture.name])?;
         self.workdir = OperatorDir::new(&self.lab)?;
-        for (name, text) in SNAPSHOT_FILES.iter().zip(&self.snapshots[&state]) {
-            self.workdir.write(name, text)?;
-        }
-        self.boot()
+        self.workdir.write("cluster.toml", &saved.inventory)?;
+        self.workdir.write("secrets.toml", &saved.secrets)?;
+        self.boot()?;
+        if saved.is_built_by_tested_binary() { Ok(()) } else { self.apply().map(drop) }
+    }
+
+    /// Fails if a secret has leaked since the current drill's set-up began.
+    pub fn ensure_no_leaks(&self) -> Result {
+        let leaks = self.scanner.find_new_leaks(&self.lab, &self.workdir)?;
+        ensure!(leaks.is_empty(), "a secret has leaked: {}", leaks.join("\n"));
+        Ok(())
     }
 
     fn boot(&self) -> Result {

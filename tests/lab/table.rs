@@ -1,6 +1,8 @@
 //! Prints the results tables at the end of a run: one for the drills and one for the cases of the
 //! fault matrix.
 
+use std::collections::BTreeMap;
+
 use crate::matrix::{Coverage, FaultCase, MATRIX};
 use crate::run_record::Verdict;
 use crate::runner::DrillResult;
@@ -58,6 +60,17 @@ pub fn print_cases(rows: &[DrillResult], show_all: bool) {
     let total = lines.len();
     print_table(["case", "expected", "seen", "set-up + run", "result"], lines);
     println!("{total} of {} cases: {counted}", MATRIX.len());
+}
+
+/// Prints the number of skipped drills for each reason.
+pub fn print_skip_reasons(rows: &[DrillResult]) {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for row in rows.iter().filter(|row| row.record.verdict == Verdict::Skipped) {
+        *counts.entry(&row.summary).or_default() += 1;
+    }
+    for (reason, count) in counts {
+        println!("skipped, {reason}: {count}");
+    }
 }
 
 fn format_duration(row: &DrillResult) -> String {

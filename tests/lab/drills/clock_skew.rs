@@ -113,7 +113,7 @@ fn skew_during_run(stage: &mut Stage) -> Result<(u64, u64)> {
     })?;
     skew_host_clock(stage, "node2", "+600")?;
     skew_host_clock(stage, "node3", "-600")?;
-    let test_binary = std::env::current_exe().map_err(|e| e.to_string())?;
+    let test_binary = crate::lab::suite_binary();
     let (test_binary, cache) =
         (test_binary.to_string_lossy().into_owned(), stage.lab.cache.to_string_lossy().into_owned());
     let races = with_clock_offset(

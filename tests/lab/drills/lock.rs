@@ -35,7 +35,7 @@ pub const DRILLS: &[Drill] = &[
 const ACQUISITIONS: u64 = 500;
 
 fn race_for_lock(stage: &mut Stage) -> Result<String> {
-    let test_binary = std::env::current_exe().map_err(|e| e.to_string())?;
+    let test_binary = crate::lab::suite_binary();
     let (test_binary, cache) =
         (test_binary.to_string_lossy().into_owned(), stage.lab.cache.to_string_lossy().into_owned());
     let output = stage

@@ -144,23 +144,15 @@ pub use self::sentinel::enable_sentinel;
 use crate::fixture::StartState;
 use crate::runner::Drill;
 
-/// Returns the drills with containers or monitoring, which time out beside a second lab.
-pub fn alone() -> Vec<Drill> {
-    let with_containers = OTHERS.concat().into_iter().filter(has_containers);
-    with_containers.chain(MONITORED.concat()).collect()
+pub fn all() -> Vec<Drill> {
+    [OTHERS.concat(), faults::drills(), MONITORED.concat()].concat()
 }
 
-/// Returns the drills that can run beside another lab.
-pub fn shared() -> Vec<Drill> {
-    OTHERS.concat().into_iter().chain(faults::drills()).filter(|drill| !has_containers(drill)).collect()
-}
-
-fn has_containers(drill: &Drill) -> bool {
+/// Returns whether the drill has containers or monitoring, which time out beside a second lab.
+pub fn runs_alone(drill: &Drill) -> bool {
     drill.start_state == StartState::FreshWithContainers
+        || MONITORED.iter().copied().flatten().any(|other| other.name == drill.name)
 }
-
-/// The drills that run last in each lab, because they inspect the output of all earlier drills.
-pub const LAST: &[Drill] = secret_leaks::DRILLS;
 
 const MONITORED: &[&[Drill]] =
     &[data_stores::MONITORED, monitoring::DRILLS, telemetry::DRILLS, vip_provider::DRILLS];
@@ -272,6 +264,7 @@ const OTHERS: &[&[Drill]] = &[
     s3_faults::DRILLS,
     scanners::DRILLS,
     secret_canary::DRILLS,
+    secret_leaks::DRILLS,
     secrets_recover::DRILLS,
     selected::DRILLS,
     sentinel::DRILLS,

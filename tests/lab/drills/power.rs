@@ -20,9 +20,12 @@ const fn drill(
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("leader-killed", Tier::Quick, "etcd's leader is elsewhere: writes in <= 25 s", |s| {
-        kill_primary(s, EtcdLeaderPlacement::MovedAway, 1, 25.0)
-    }),
+    Drill {
+        modifies_hosts: false,
+        ..drill("leader-killed", Tier::Quick, "etcd's leader is elsewhere: writes in <= 25 s", |s| {
+            kill_primary(s, EtcdLeaderPlacement::MovedAway, 1, 25.0)
+        })
+    },
     drill("two-killed", Tier::Full, "survivor promoted, VIP follows", |s| kill_two_nodes(s, 45.0)),
     Drill {
         cases: &["F82"],

@@ -61,7 +61,7 @@ fn no_secret_leaks(stage: &mut Stage) -> Result<String> {
     exercised?;
     let (planted, captured) = (planted?, captured?);
 
-    SecretScanner::self_test(&stage.lab)?;
+    SecretScanner::self_test(&stage.lab, &stage.workdir)?;
     scanner.add_secrets(host_key_secrets(&stage.lab)?);
     let found = scanner.finish(&stage.lab, &stage.workdir)?;
     ensure!(found.is_empty(), "{} finds:\n{}", found.len(), found.join("\n"));

@@ -1,4 +1,4 @@
-//! The final drill, which checks that no secret leaked at any time during the earlier drills.
+//! Searches the whole cluster for secrets, and tests the search that follows every drill.
 
 use std::sync::atomic::Ordering;
 
@@ -18,7 +18,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     start_state: StartState::Applied,
     modifies_hosts: false,
     expected: "none in outputs, processes, journals, files",
-    run: check_for_leaks,
+    run: |stage| stage.as_second_operator(check_for_leaks),
 }];
 
 /// Stores a certificate and its key, of which the scanner must search only for the key.
@@ -46,7 +46,7 @@ fn check_for_leaks(stage: &mut Stage) -> Result<String> {
     ] {
         stage.hacluster(args)?;
     }
-    SecretScanner::self_test(&stage.lab)?;
+    SecretScanner::self_test(&stage.lab, &stage.workdir)?;
     let found = stage.scanner.finish(&stage.lab, &stage.workdir)?;
     ensure!(found.is_empty(), "{} finds:\n{}", found.len(), found.join("\n"));
     let count = |counter: &std::sync::atomic::AtomicUsize| counter.load(Ordering::Relaxed);

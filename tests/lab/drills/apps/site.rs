@@ -6,7 +6,7 @@ use crate::artifacts::Artifact;
 use crate::command::{Output, Result, TimedCommand, ensure, wait_for};
 use crate::https_load::{self, Load};
 use crate::inserter::StopFile;
-use crate::lab::{NODES, address, repository_root, seconds};
+use crate::lab::{NODES, address, repository_root, seconds, suite_binary};
 use crate::operator_dir::read;
 use crate::private_registry::{self, PASSWORD};
 use crate::stage::Stage;
@@ -123,8 +123,7 @@ impl Site {
         let stop = StopFile(stage.workdir.path("stop-load"));
         let _ = fs::remove_file(&stop.0);
         stage.lab.on_all(&NODES, PRIORITIZE_EDGE)?;
-        let suite = std::env::current_exe().map_err(|error| error.to_string())?;
-        let paths = [suite, stop.0.clone(), stage.workdir.path(CLIENT_CA)];
+        let paths = [suite_binary(), stop.0.clone(), stage.workdir.path(CLIENT_CA)];
         let [suite, stop_file, ca] = paths.each_ref().map(|path| path.to_string_lossy());
         let args = [&suite, https_load::MODE, &stop_file, &ca, EDGE_VIP, self.host_name];
         let running = stage.lab.in_network(seconds(960), &args).start()?;

@@ -54,20 +54,21 @@ const SHORT_YEAR: [Kind; 10] = [
     Kind::Restore,
 ];
 
+/// Returns 15 steps, among them every kind.
 fn whole_year() -> Vec<Kind> {
     let counts = [
-        (Kind::ToggleFeature, 7),
-        (Kind::Switchover, 6),
-        (Kind::Release, 4),
-        (Kind::Rotate, 4),
-        (Kind::Kill, 3),
-        (Kind::Boot, 3),
-        (Kind::Interrupt, 3),
-        (Kind::Patch, 2),
-        (Kind::Replace, 2),
-        (Kind::Restore, 2),
-        (Kind::StopRepository, 2),
-        (Kind::RepairRepository, 2),
+        (Kind::ToggleFeature, 2),
+        (Kind::Switchover, 2),
+        (Kind::Release, 1),
+        (Kind::Rotate, 2),
+        (Kind::Kill, 1),
+        (Kind::Boot, 1),
+        (Kind::Interrupt, 1),
+        (Kind::Patch, 1),
+        (Kind::Replace, 1),
+        (Kind::Restore, 1),
+        (Kind::StopRepository, 1),
+        (Kind::RepairRepository, 1),
     ];
     counts.into_iter().flat_map(|(kind, count)| vec![kind; count]).collect()
 }

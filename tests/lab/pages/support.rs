@@ -1,11 +1,9 @@
-//! Generates and checks `docs/reference/support.md` from `tests/support.toml` and the list of drills.
+//! Generates `docs/reference/support.md` from `tests/support.toml`, the list of drills and their results.
 //!
-//! The rows name only tests. Each level is derived from the tiers of those tests, and each result from the recorded
-//! run of the full tier, so the page cannot claim more than the suite has shown.
-//! `HACLUSTER_CASES=update cargo test --test lab -- support-table` rewrites the page.
+//! The rows name only tests. Each level is derived from the tiers of those tests, and each result from the record,
+//! so the page cannot claim more than the suite has shown.
 
 use std::collections::BTreeSet;
-use std::fs;
 
 use hacluster::facts::release::RELEASES;
 use serde::Deserialize;
@@ -14,19 +12,17 @@ use crate::command::{Result, ensure};
 use crate::fixture::StartState;
 use crate::lab::repository_root;
 use crate::operator_dir::read;
-use crate::run_record::{RunRecord, Verdict};
+use crate::run_record::{DrillRecord, RunRecord, Verdict};
 use crate::runner::Drill;
 use crate::tier::Tier;
 
-pub const TEST_NAME: &str = "support-table";
-const PAGE: &str = "docs/reference/support.md";
 const EXPERIMENTAL: &str = "**Experimental:** ";
 
 const PAGE_HEADER: &str = "# Support levels
 
-This page shows how each component and operating system is tested. It is generated from `tests/support.toml` and from one
-run of the [drills](../../CONTRIBUTING.md#the-lab) at one commit. RUN
-The column *Result* names the drills that failed in that run, and those that it did not include.
+This page shows how each component and operating system is tested. It is generated from `tests/support.toml` and from the
+latest [recorded result](../../CONTRIBUTING.md#the-record) of each drill. The column *Result* has the date of the oldest
+pass, and names the drills that have [failed](#failed-drills) or never run.
 
 | Level | Meaning |
 |---|---|
@@ -64,27 +60,29 @@ struct Row {
     note: String,
 }
 
-/// Fails if a row is missing or names an unknown test, or if the page is out of date.
-pub fn check(drills: &[Drill]) -> Result {
+/// Fails if a row is missing or names an unknown test.
+pub fn render(drills: &[Drill]) -> Result<String> {
     let text = read(&repository_root().join("tests/support.toml"))?;
     let table: SupportTable =
         toml::from_str(&text).map_err(|error| format!("tests/support.toml: {error}"))?;
     check_playbooks(&table.component)?;
     check_experimental(&table.component, drills)?;
     check_systems(&table.system, drills)?;
-    let run = RunRecord::read("full")?;
-    let header = PAGE_HEADER.replace("RUN", &run.describe());
+    let run = RunRecord::newest()?;
     let components = render_section("Components", "Component", &table.component, drills, &run)?;
     let systems = render_section("Operating systems", "System", &table.system, drills, &run)?;
-    let (path, page) = (repository_root().join(PAGE), format!("{header}{components}{systems}"));
-    if std::env::var("HACLUSTER_CASES").as_deref() == Ok("update") {
-        fs::write(&path, &page).map_err(|error| format!("{PAGE}: {error}"))?;
+    Ok(format!("{PAGE_HEADER}{components}{systems}\n## Failed drills\n\n{}", render_failures(&run)))
+}
+
+fn render_failures(run: &RunRecord) -> String {
+    let failed = run.drills.iter().filter(|(_, record)| record.verdict == Verdict::Failed);
+    let rows: String = failed
+        .map(|(name, one)| format!("| `{name}` | {}, {} | {} |\n", one.day(), one.commit, one.failure_cell()))
+        .collect();
+    if rows.is_empty() {
+        return "No drill has failed in its latest run.\n".to_owned();
     }
-    ensure!(
-        read(&path)? == page,
-        "{PAGE} is out of date; run HACLUSTER_CASES=update cargo test --test lab -- {TEST_NAME}"
-    );
-    Ok(())
+    format!("| Drill | Date and commit | Reason |\n|---|---|---|\n{rows}")
 }
 
 fn check_playbooks(rows: &[Row]) -> Result {
@@ -226,8 +224,11 @@ fn render_result(row: &Row, drills: &[Drill], run: &RunRecord) -> String {
         found.map(|drill| format!("`{}`", drill.name)).collect()
     };
     let [passed, failed, missing] = [Verdict::Passed, Verdict::Failed, Verdict::Skipped].map(with_verdict);
+    let records =
+        drills.iter().filter(is_in_row).filter(is_required).filter_map(|drill| run.drills.get(drill.name));
+    let oldest = records.filter(|record| record.verdict == Verdict::Passed).map(DrillRecord::day).min();
     let parts = [
-        (&passed, format!("{} passed", passed.len())),
+        (&passed, format!("{} passed ({})", passed.len(), oldest.unwrap_or_default())),
         (&failed, format!("**failed:** {}", failed.join(", "))),
         (&missing, format!("not run: {}", missing.join(", "))),
     ];
