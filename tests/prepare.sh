@@ -56,6 +56,10 @@ install_packages() {
 # contains C code.
 BUILD_PACKAGES=(gcc libc6-dev)
 
+# Programs that the tests call. The lab installs its own dependencies.
+# shellcheck disable=SC2034
+TEST_PACKAGES=(curl shellcheck openssh-server openssh-client util-linux iproute2 procps git age jq python3-venv ruby systemd strace sudo haproxy debian-archive-keyring)
+
 # tool NAME VERSION: builds a program from crates.io into a cache directory once, and adds it to
 # PATH. The build is not optimised, because each tool runs for a second but compiles for minutes.
 tool() {
@@ -109,17 +113,13 @@ unpack_consumers() {
     export LD_LIBRARY_PATH=$root/usr/lib/$HOSTTYPE-linux-gnu
 }
 
-# Puts ruff and mypy into PATH, from a virtual environment that is kept between runs.
-python_tools() {
-    local wanted=(ruff==0.17.8 mypy==2.5.0 types-PyYAML==6.0.12.20261223 types-psycopg2==2.9.21.20261206)
-    local root=${HACLUSTER_TOOLS:-$HOME/.cache/hacluster-tools}/python
-    if [[ $(cat "$root/installed" 2>/dev/null) != "${wanted[*]}" ]]; then
-        python3 -m venv --clear "$root/venv" && "$root/venv/bin/pip" install --quiet "${wanted[@]}" || return
-        mkdir -p "$root/bin"
-        ln -sf "$root"/venv/bin/{ruff,mypy} "$root/bin"
-        say "${wanted[*]}" >"$root/installed"
-    fi
-    PATH=$root/bin:$PATH
+# use_system_python DIRECTORY: makes the tests run the nodes' scripts with Debian's Python, as the nodes do. The shim of a
+# version manager would also make each of their many starts several times slower.
+use_system_python() {
+    # A cached virtual environment would remember the temporary path of a symbolic link.
+    printf '#!/bin/sh\nexec /usr/bin/python3 "$@"\n' >"$1/python3"
+    chmod +x "$1/python3"
+    PATH=$1:$PATH
 }
 
 # Makes the next debug build embed the playbooks and templates that were added since the last one. Cargo notices only

@@ -1,7 +1,7 @@
 //! Property tests, and the helpers that generate inputs and decide how long a property runs.
 //!
 //! Properties that use `check_property` get new random cases on every run. By default they run one
-//! short batch. With `HACLUSTER_PROPERTY_SECONDS=N`, which `tests/all` sets, each runs for N
+//! short batch. With `HACLUSTER_PROPERTY_SECONDS=N`, which the full tier sets, each runs for N
 //! seconds.
 
 mod redaction;

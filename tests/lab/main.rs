@@ -80,6 +80,8 @@ run the full and soak tiers, whose results are recorded.
 --minutes=90            run the failed drills, then those that never ran, then the oldest, for this time
 --since=COMMIT          count older results as not run, and repeat no drill that has passed since
 --left                  list the drills that have failed or not run, and run none
+--alone, --shared       run only the drills that need the whole machine, or only the others
+--names                 list all drills
 HACLUSTER_LAB=full      run every scenario once
 HACLUSTER_LAB=soak      run the repetitions, the long waits and the timing drills
 HACLUSTER_LAB=vagrant   use virtual machines, and skip drills that Vagrant cannot run
@@ -113,6 +115,9 @@ fn main() {
     }
     let request = parse_request(&args).unwrap_or_else(|error| exit_with_error(&error));
     let (names, all) = (&request.names[..], drills::all());
+    if args.iter().any(|a| a == "--names") {
+        return println!("{}", all.iter().map(|drill| drill.name).collect::<Vec<_>>().join("\n"));
+    }
     let problems = coverage_problems(&all);
     if !problems.is_empty() {
         exit_with_error(&format!("the fault matrix is inconsistent:\n{}", problems.join("\n")));
@@ -138,6 +143,7 @@ fn parse_request(args: &[String]) -> Result<Request> {
         names: args.iter().filter(|arg| !arg.starts_with("--")).cloned().collect(),
         minutes: value("--minutes=").map(parse_minutes).transpose()?,
         since: value("--since=").map(str::to_owned),
+        runs_alone: value("--alone").map(|_| true).or(value("--shared").map(|_| false)),
     })
 }
 

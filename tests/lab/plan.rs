@@ -21,6 +21,8 @@ pub struct Request {
     pub minutes: Option<u64>,
     /// The commit since which a drill that has passed is not repeated.
     pub since: Option<String>,
+    /// Selects only the drills that must run alone, or only the others.
+    pub runs_alone: Option<bool>,
 }
 
 /// Drills that are equally urgent. The labs finish one batch before they start the next.
@@ -47,7 +49,8 @@ impl RunPlan {
         let tier = env::var("HACLUSTER_LAB").unwrap_or_default();
         let is_known = ["", "quick", "full", "soak", "vagrant"].contains(&tier.as_str());
         ensure!(is_known, "HACLUSTER_LAB is quick, full, soak or vagrant, not '{tier}'");
-        let (selected, is_whole_tier) = (select(all, &request.names), request.names.is_empty());
+        let (mut selected, is_whole_tier) = (select(all, &request.names), request.names.is_empty());
+        selected.retain(|drill| request.runs_alone.is_none_or(|wanted| drills::runs_alone(drill) == wanted));
         if selected.is_empty() {
             return Ok(None);
         }

@@ -13,9 +13,11 @@ use super::Cluster;
 use super::key_effects::{base_inventory, set_value};
 
 mod promtool;
+mod sampling;
 mod series;
 
 use promtool::{fires_exactly, is_one, messages, mismatch, only, report_unless};
+use sampling::Sampling;
 
 #[derive(Deserialize)]
 struct Cases {
@@ -82,9 +84,9 @@ fn seconds_of(duration: &str) -> u64 {
     number.parse::<u64>().unwrap() * units[unit]
 }
 
-/// Runs `test` for each built-in alert with its rules and cases, and fails with all reports that it returns.
-fn check_every_alert(mut test: impl FnMut(&Alert, &str, &AlertCase) -> Option<String>) {
-    let variants = [
+/// Returns rules files that together contain every built-in alert.
+fn rule_variants() -> [String; 5] {
+    [
         rules_with(
             "'monitoring.probes' = ['https://example.org']\n'node.power_feed' = 'a'\n'truenas.power_feed' = 'a'",
         ),
@@ -93,25 +95,36 @@ fn check_every_alert(mut test: impl FnMut(&Alert, &str, &AlertCase) -> Option<St
         super::sites::cluster_with("[tailscale]\n[monitoring]")
             .file_text("node1/file:/etc/hacluster-monitoring/rules.yml"),
         region_rules(),
-    ];
+    ]
+}
+
+/// Runs `test` for each built-in alert with its rules and cases, and fails with all reports that it returns. A test that
+/// gives its name as `sampled_as` may get only a sample of the alerts.
+fn check_every_alert(
+    sampled_as: Option<&str>,
+    mut test: impl FnMut(&Alert, &str, &AlertCase) -> Option<String>,
+) {
+    let variants = rule_variants();
+    let sampling = sampled_as.map(|name| Sampling::new(name, &variants.concat()));
     let (cases, alerts) = (cases().alert, built_in_alerts());
     let names: BTreeSet<&String> = alerts.iter().map(|(_, alert)| alert.name.get_ref()).collect();
     assert_eq!(names, cases.keys().collect(), "every alert needs cases in alert_cases.toml");
     let mut failures = String::new();
-    for (_, alert) in &alerts {
+    for (_, alert) in sampling.as_ref().map_or_else(|| alerts.clone(), |one| one.select(alerts.clone())) {
         let name = alert.name.get_ref();
         let rules = variants.iter().find(|rules| rules.contains(&format!("alert: {name}\n")));
         let rules = rules.unwrap_or_else(|| panic!("no variant enables {name}"));
-        if let Some(report) = test(alert, &only(rules, &[name]), &cases[name]) {
+        if let Some(report) = test(&alert, &only(rules, &[name]), &cases[name]) {
             writeln!(failures, "{name}: {report}").unwrap();
         }
     }
     assert!(failures.is_empty(), "{failures}");
+    sampling.iter().for_each(Sampling::record_pass);
 }
 
 #[test]
 fn every_alert_fires_and_stays_silent() {
-    check_every_alert(|alert, rules, AlertCase { fires, silent, .. }| {
+    check_every_alert(Some("firing"), |alert, rules, AlertCase { fires, silent, .. }| {
         let seconds = seconds_of(alert.duration.get_ref()) + 600;
         mismatch(rules, fires, seconds, &[alert.name.to_string()])
             .or_else(|| mismatch(rules, silent, seconds, &[]))
@@ -134,7 +147,7 @@ fn fired_throughout(name: &str, seconds: u64) -> String {
 /// a new alert, add `keep_firing` to it.
 #[test]
 fn an_alert_ends_only_when_its_recovery_is_measured() {
-    check_every_alert(|alert, rules, case| {
+    check_every_alert(Some("recovery"), |alert, rules, case| {
         if is_notice(alert) {
             return None;
         }
@@ -175,7 +188,7 @@ fn no_condition_suppresses_itself() {
 #[test]
 fn every_message_has_its_node_and_its_value() {
     let mut all = String::new();
-    check_every_alert(|alert, rules, case| {
+    check_every_alert(None, |alert, rules, case| {
         let at = seconds_of(alert.duration.get_ref()) + if is_notice(alert) { 240 } else { 600 };
         let input = series::with_outage(&case.fires, at + 60..at + 60, &[], at);
         let Some([summary, command]) = messages(rules, &input, alert.name.get_ref(), at).pop() else {
@@ -214,8 +227,8 @@ fn the_exporter_reports_the_stream_of_a_region_on_debian_12() {
 #[test]
 fn a_fault_fires_only_the_alert_for_its_cause() {
     let rules = rules_with("'monitoring.disable' = ['TunnelDown', 'RedisNoPrimary']");
-    let mut failures = String::new();
-    for Scenario { name, series, mut fires, lasts, reports } in cases().scenario {
+    let (mut failures, sampling) = (String::new(), Sampling::new("scenarios", &rules));
+    for Scenario { name, series, mut fires, lasts, reports } in sampling.select(cases().scenario) {
         let input = series::parse_all(&series, 720);
         let summaries = || {
             fires.iter().flat_map(|alert| messages(&rules, &input, alert, 300)).map(|[summary, _]| summary)
@@ -238,6 +251,7 @@ fn a_fault_fires_only_the_alert_for_its_cause() {
         }
     }
     assert!(failures.is_empty(), "{failures}");
+    sampling.record_pass();
 }
 
 #[test]

@@ -14,7 +14,7 @@ use hacluster::secrets::Secrets;
 use hacluster::secrets::redact::redact_text;
 use hacluster::secrets::secret::Secret;
 
-use super::mock_server::{conda_program, python_with};
+use super::mock_server::{conda_program, python_with_packages};
 use super::schemas::{rendered_objects, validate_objects};
 use super::traefik::traefik_program;
 use super::{Cluster, NOW};
@@ -178,7 +178,7 @@ fn the_ingress_applies_the_http_options() {
     let objects = rendered_objects(&cluster_with(&format!("{INGRESS}upload_timeout = 4")));
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("objects"), objects).unwrap();
-    check_requests(&python_with(&["PyYAML==6.0.3"]), "ingress", directory.path(), &traefik_program());
+    check_requests(&python_with_packages(), "ingress", directory.path(), &traefik_program());
 }
 
 #[test]

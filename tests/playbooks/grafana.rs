@@ -6,7 +6,7 @@ use hacluster::inventory;
 use hacluster::secrets::Secrets;
 use hacluster::secrets::secret::Secret;
 
-use super::mock_server::python_with;
+use super::mock_server::python_with_packages;
 use super::{Cluster, NOW};
 use crate::cli::VALID_INVENTORY;
 
@@ -32,7 +32,7 @@ fn cluster_with(keys: &str) -> Cluster {
 
 #[test]
 fn only_the_listed_users_get_a_role() {
-    let output = Command::new(python_with(&["jmespath==1.0.1"]))
+    let output = Command::new(python_with_packages())
         .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/grafana_oidc.py"))
         .arg(cluster_with(OIDC).file_text(SETTINGS))
         .output()

@@ -1,6 +1,5 @@
 //! Starts mock servers for tests, and installs test tools from `PyPI` and conda-forge.
 
-use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -47,21 +46,11 @@ impl Drop for MockServer {
     }
 }
 
-/// Returns the path of a Python interpreter that has the given packages, creating its virtual
-/// environment on first use.
-pub(super) fn python_with(packages: &[&str]) -> String {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(packages.join("+"));
-    let (ready, python) = (dir.join("ready"), dir.join("bin/python"));
-    // Take a lock, because another test may be creating the same virtual environment.
-    let lock = File::create(dir.with_added_extension("lock")).unwrap();
-    lock.lock().unwrap();
-    if !ready.exists() {
-        let make = r#"python3 -m venv --clear "$0" && "$0/bin/pip" install -q "$@""#;
-        let status = Command::new("sh").args(["-c", make]).arg(&dir).args(packages).status().unwrap();
-        assert!(status.success(), "{packages:?} cannot be had from the registry of Python");
-        fs::write(&ready, "").unwrap();
-    }
-    python.to_string_lossy().into_owned()
+/// Returns the path of a Python interpreter that has the packages of `tests/requirements.txt`.
+pub(super) fn python_with_packages() -> String {
+    let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python")).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
 }
 
 /// Returns the path of a program from conda-forge, installing it on first use. The program must

@@ -8,9 +8,7 @@ use hacluster::component::k3s::manifest::Manifest;
 use hacluster::inventory;
 
 use super::Cluster;
-use super::mock_server::python_with;
-
-const PACKAGE: &str = "kubernetes-validate==1.37.0";
+use super::mock_server::python_with_packages;
 
 /// An application that uses every option, added to the one in `cold-storage.toml`.
 const EXTRA_APP: &str = r#"
@@ -54,7 +52,7 @@ pub(super) fn rendered_objects(cluster: &Cluster) -> String {
 }
 
 pub(super) fn validate_objects(objects: &str) -> String {
-    let mut check = Command::new(python_with(&[PACKAGE]))
+    let mut check = Command::new(python_with_packages())
         .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/schemas.py"), "1.35", "1.36", "1.37"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

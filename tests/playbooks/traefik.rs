@@ -6,7 +6,7 @@ use std::process::Command;
 
 use hacluster::inventory;
 
-use super::mock_server::{MockServer, conda_program, python_with};
+use super::mock_server::{MockServer, conda_program, python_with_packages};
 use super::schemas::rendered_objects;
 use super::{Cluster, example_inventory};
 
@@ -40,7 +40,7 @@ impl IngressFixture {
         assert!(output.status.success(), "{output:?}");
         fs::write(settings.path().join("objects"), objects).unwrap();
         let dir = settings.path().to_string_lossy();
-        let (python, traefik) = (python_with(&["PyYAML==6.0.3"]), traefik_program());
+        let (python, traefik) = (python_with_packages(), traefik_program());
         let traefik = MockServer::start_with(&python, "traefik.py", &[&dir, &traefik]);
         let (https, http) =
             traefik.port.split_once(' ').unwrap_or_else(|| panic!("Traefik ended at its start"));

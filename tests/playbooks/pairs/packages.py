@@ -1,5 +1,6 @@
 """Checks that a node's packages exist, and that they provide the programs and accounts that its files name."""
 
+import os
 import re
 import subprocess
 from functools import cache
@@ -15,6 +16,11 @@ RELEASES = {"debian12": "bookworm", "debian13": NEWEST, "ubuntu2404": NEWEST}
 
 def release_of(cluster):
     return RELEASES[cluster.system]
+
+
+def is_available(release):
+    """Only the full tier builds a system for the older release."""
+    return release == NEWEST or os.environ.get("HACLUSTER_LAB") in ("full", "soak")
 
 
 @cache
@@ -66,6 +72,9 @@ def program_owners(release):
 
 def check(cluster, counts):
     release = release_of(cluster)
+    if not is_available(release):
+        counts[f"inventories whose packages on {release} are left to the full tier"] += 1
+        return
     for node in cluster.nodes:
         # hacluster installs no packages on TrueNAS or Proxmox.
         if "base" in node.roles:

@@ -169,7 +169,11 @@ def faults(clusters, counts):
         for node in cluster.nodes:
             checks = new_checks(cluster, node, seen)
             for release in {check.release for check in checks}:
-                jobs.append((cluster, node, [check for check in checks if check.release == release]))
+                own = [check for check in checks if check.release == release]
+                if packages.is_available(release):
+                    jobs.append((cluster, node, own))
+                else:
+                    counts[f"checks on {release} left to the full tier"] += len(own)
     counts["distinct checks"] = len(seen)
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for (cluster, node, _), found in zip(jobs, pool.map(lambda job: run(*job), jobs), strict=True):

@@ -30,7 +30,10 @@ const SHORT: Drill = Drill {
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "after each step: no row is lost, WAL is archived, the URL responds, the plan is empty, and the alerts equal the faults",
-    run: |stage| run(stage, 0, &SHORT_YEAR),
+    run: |stage| {
+        let seed = chosen_seed().unwrap_or(0);
+        run(stage, seed, &short_year(seed))
+    },
 };
 
 pub const DRILLS: &[Drill] = &[
@@ -40,19 +43,12 @@ pub const DRILLS: &[Drill] = &[
     Drill { name: "year-3", tier: Tier::Soak, run: |stage| run(stage, 3, &whole_year()), ..SHORT },
 ];
 
-/// The ten steps that CI runs. They include a delivered alert and a release.
-const SHORT_YEAR: [Kind; 10] = [
-    Kind::Release,
-    Kind::Switchover,
-    Kind::Switchover,
-    Kind::ToggleFeature,
-    Kind::Rotate,
-    Kind::Kill,
-    Kind::Boot,
-    Kind::Interrupt,
-    Kind::Patch,
-    Kind::Restore,
-];
+/// Returns a release, a delivered alert, a rolling restart and a restore. The full tier adds five more steps.
+fn short_year(_seed: u64) -> Vec<Kind> {
+    let always = [Kind::Release, Kind::Kill, Kind::Boot, Kind::Interrupt, Kind::Restore];
+    let others = [Kind::Switchover, Kind::Switchover, Kind::ToggleFeature, Kind::Rotate, Kind::Patch];
+    [&always[..], if Tier::of_run() == Tier::Quick { &[] } else { &others }].concat()
+}
 
 /// Returns 15 steps, among them every kind.
 fn whole_year() -> Vec<Kind> {
@@ -79,9 +75,12 @@ fn run(stage: &mut Stage, default_seed: u64, kinds: &[Kind]) -> Result<String> {
     let seed = chosen_seed().unwrap_or(default_seed);
     let mut model = Model::new(seed, kinds)?;
     let mut script = Script::open()?;
+    let start = Instant::now();
     let _receiver = installation::install(stage)?;
+    let took = start.elapsed().as_secs();
     let (mut history, mut failures) = (Vec::new(), Vec::new());
     let mut result = invariants::check(stage, &model);
+    println!("    installation: {took} s, checked in {} s", start.elapsed().as_secs() - took);
     loop {
         let primary = match result {
             Ok(primary) => primary,
