@@ -10,6 +10,7 @@
 mod combinations;
 mod consumers;
 mod damage;
+mod diagnostics;
 mod fix;
 mod floods;
 mod foreign;
@@ -18,7 +19,6 @@ mod layout;
 mod one_key;
 mod proposals;
 mod saved_files;
-mod score;
 mod values;
 
 use std::collections::BTreeSet;
