@@ -82,7 +82,9 @@ def subjects(path):
 def module_of(path):
     """Returns the Rust module of a test file, or of the data and scripts beside it."""
     parts = Path(path).with_suffix("").parts[1:]
-    while parts and not any(ROOT.joinpath("tests", *parts[:-1], parts[-1] + end).exists() for end in (".rs", "/mod.rs")):
+    while parts and not any(
+        ROOT.joinpath("tests", *parts[:-1], parts[-1] + end).exists() for end in (".rs", "/mod.rs")
+    ):
         parts = parts[:-1]
     return "::".join(parts) + "::" if parts and parts[0] != "lab" else None
 

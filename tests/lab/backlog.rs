@@ -36,11 +36,9 @@ pub struct Backlog {
 impl Backlog {
     /// Reads the record of the run's tier. Results from before the commit `since` count as not run.
     pub fn read(since: Option<&str>) -> Result<Self> {
-        let mut record = RunRecord::read(Tier::of_run())?;
-        if Tier::of_run() != Tier::Soak {
-            // A run of the soak tier is at least as thorough.
-            record = RunRecord::newest()?;
-        }
+        // A result of the soak tier also counts for the full tier, because it is at least as thorough.
+        let record =
+            if Tier::of_run() == Tier::Soak { RunRecord::read(Tier::Soak) } else { RunRecord::newest() }?;
         let path = repository_root().join("tests/lab/results/estimates.toml");
         let guesses: BTreeMap<String, f64> =
             toml::from_str(&read(&path)?).map_err(|error| format!("{}: {error}", path.display()))?;
@@ -53,6 +51,19 @@ impl Backlog {
         }
         let recent_commits = since.map(|since| commits_since(since, &record)).transpose()?;
         Ok(Self { record, recent_commits, guesses })
+    }
+
+    /// Creates a backlog from the name, verdict, commit and date of each result, in which only `recent_commits` count.
+    pub fn of(results: &[(&str, Verdict, &str, &str)], recent_commits: Option<&[&str]>) -> Self {
+        let record = |&(name, verdict, commit, date): &(&str, Verdict, &str, &str)| {
+            let (commit, date) = (commit.to_owned(), date.to_owned());
+            (name.to_owned(), DrillRecord { verdict, commit, date, ..DrillRecord::default() })
+        };
+        Self {
+            record: RunRecord { drills: results.iter().map(record).collect() },
+            recent_commits: recent_commits.map(|commits| commits.iter().map(|&one| one.to_owned()).collect()),
+            guesses: BTreeMap::new(),
+        }
     }
 
     pub fn urgency(&self, drill: &Drill) -> Urgency {

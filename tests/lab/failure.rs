@@ -1,5 +1,6 @@
 //! Reduces the error of a drill to the one line that the record and the generated pages show.
 
+use crate::command::{Result, ensure};
 use crate::lab::repository_root;
 
 const MAX_LENGTH: usize = 300;
@@ -16,7 +17,7 @@ pub fn summarize(error: &str) -> String {
         (None, None) => first.to_owned(),
     };
     let words: Vec<&str> = text.split_whitespace().map(without_local_directory).collect();
-    words.join(" ").chars().take(MAX_LENGTH).collect()
+    words.join(" ").replace('`', "").chars().take(MAX_LENGTH).collect()
 }
 
 fn without_local_directory(word: &str) -> &str {
@@ -24,4 +25,20 @@ fn without_local_directory(word: &str) -> &str {
         [&*repository_root().to_string_lossy(), "/hacluster-drill-", "/hacluster-lab"].map(str::to_owned);
     let is_local = directories.iter().any(|directory| word.contains(directory));
     if is_local { word.rsplit('/').next().unwrap_or(word) } else { word }
+}
+
+pub fn self_test() -> Result {
+    let script = repository_root().join("tests/lab/lab").display().to_string();
+    let cases = [
+        ("2 rows are lost\nsteps:".to_owned(), "2 rows are lost"),
+        (format!("`{script} run apply`: exit 1\n--- stderr\nerror: no quorum"), "lab run apply: exit 1: error: no quorum"),
+        (
+            "`sh`: exit 1\nerror: expected\nline 7 of restore main failed: test -s /tmp/hacluster-drill-1/a.log".to_owned(),
+            "line 7 of restore main failed: test -s a.log",
+        ),
+    ];
+    for (error, expected) in cases {
+        ensure!(summarize(&error) == expected, "{error:?} is summarized as {:?}", summarize(&error));
+    }
+    Ok(())
 }

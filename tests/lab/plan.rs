@@ -9,6 +9,7 @@ use crate::backlog::{Backlog, Urgency};
 use crate::command::{Result, ensure};
 use crate::lab::is_vagrant;
 use crate::pages::promised_drills;
+use crate::run_record::Verdict;
 use crate::runner::{Drill, DrillResult, should_keep_lab};
 use crate::tier::Tier;
 use crate::{artifacts, drills};
@@ -64,16 +65,9 @@ impl RunPlan {
                 None => drills.push(drill),
             }
         }
-        let mut due = drills.clone();
-        due.retain(|drill| request.since.is_none() || !matches!(backlog.urgency(drill), Urgency::Passed(_)));
         let times = count_from("HACLUSTER_LAB_TIMES", 1)?;
-        let due: Vec<Drill> = due.into_iter().flat_map(|drill| vec![drill; times]).collect();
-        let urgency = |drill: &Drill| request.minutes.map(|_| backlog.urgency(drill));
-        let mut batches = into_batches(due, urgency, lab_count);
-        // The labs finish together if they start with the longest drills.
-        for batch in batches.iter_mut().filter(|batch| batch.lab_count > 1) {
-            batch.drills.sort_by_key(|drill| Reverse(backlog.estimate(drill)));
-        }
+        let repeated = drills.iter().flat_map(|drill| vec![*drill; times]).collect();
+        let batches = into_batches(repeated, request, &backlog, lab_count);
         let deadline = request.minutes.map(|minutes| Instant::now() + Duration::from_mins(minutes));
         Ok(Some(Self { batches, skipped, lab_count, is_whole_tier, drills, backlog, deadline }))
     }
@@ -88,17 +82,49 @@ impl RunPlan {
     }
 }
 
-fn into_batches(
-    drills: Vec<Drill>,
-    urgency: impl Fn(&Drill) -> Option<Urgency>,
-    lab_count: usize,
-) -> Vec<Batch> {
+/// Omits the drills that are not due, and orders the others.
+fn into_batches(drills: Vec<Drill>, request: &Request, backlog: &Backlog, lab_count: usize) -> Vec<Batch> {
     let mut groups: BTreeMap<_, Vec<Drill>> = BTreeMap::new();
     for drill in drills {
-        groups.entry((urgency(&drill), drills::runs_alone(&drill))).or_default().push(drill);
+        let urgency = backlog.urgency(&drill);
+        if request.since.is_none() || !matches!(urgency, Urgency::Passed(_)) {
+            let key = (request.minutes.map(|_| urgency), drills::runs_alone(&drill));
+            groups.entry(key).or_default().push(drill);
+        }
     }
-    let batch = |((_, is_alone), drills)| Batch { drills, lab_count: if is_alone { 1 } else { lab_count } };
+    let batch = |((_, is_alone), mut drills): ((_, bool), Vec<Drill>)| {
+        let lab_count = if is_alone { 1 } else { lab_count };
+        if lab_count > 1 {
+            // The labs finish together if they start with the longest drills.
+            drills.sort_by_key(|drill| Reverse(backlog.estimate(drill)));
+        }
+        Batch { drills, lab_count }
+    };
     groups.into_iter().map(batch).collect()
+}
+
+/// Checks the order in which a run with a time limit takes the drills, with and without a commit.
+pub fn self_test(all: &[Drill]) -> Result {
+    let drills =
+        select(all, &["second-apply", "drift-file", "drift-unit", "json-fields", "year"].map(String::from));
+    let results = [
+        ("second-apply", Verdict::Passed, "new", "2027-01-02T10:00Z"),
+        ("drift-file", Verdict::Passed, "old", "2027-01-01T10:00Z"),
+        ("year", Verdict::Failed, "new", "2027-01-02T11:00Z"),
+        ("json-fields", Verdict::Passed, "new", "2027-01-02T09:00Z"),
+    ];
+    let cases = [
+        (None, "year drift-unit drift-file json-fields second-apply"),
+        (Some(&["new"][..]), "year drift-file drift-unit"),
+    ];
+    for (recent, expected) in cases {
+        let request = Request { minutes: Some(60), since: recent.map(<[_]>::concat), ..Request::default() };
+        let batches = into_batches(drills.clone(), &request, &Backlog::of(&results, recent), 1);
+        let order: Vec<&str> =
+            batches.iter().flat_map(|batch| &batch.drills).map(|drill| drill.name).collect();
+        ensure!(order.join(" ") == expected, "the order since {recent:?} is {order:?}");
+    }
+    Ok(())
 }
 
 /// Returns the drills that match `names` by drill name or case ID.

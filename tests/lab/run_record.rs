@@ -57,7 +57,6 @@ impl DrillRecord {
     /// Returns the failure as plain text for a cell of a Markdown table.
     pub fn failure_cell(&self) -> String {
         let escape = |letter: char| match letter {
-            '`' => "'".to_owned(),
             '\\' | '|' | '<' | '[' | ']' | '(' | '*' | '_' => format!("\\{letter}"),
             _ => letter.to_string(),
         };

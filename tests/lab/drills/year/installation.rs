@@ -2,7 +2,6 @@
 
 use crate::command::{Result, RunningCommand};
 use crate::drills::apps::site::{Site, set_secret, trust};
-use crate::drills::monitoring;
 use crate::lab::{repository_root, seconds};
 use crate::operator_dir::read;
 use crate::private_registry;
@@ -40,9 +39,12 @@ pub fn install(stage: &mut Stage) -> Result<RunningCommand> {
     Ok(receiver)
 }
 
-/// Adds the packages to the repository of each running host that lacks them.
+/// Adds the packages to the repository of each running host that lacks them. Each line of the file is one cached set,
+/// which `tests/all` downloads in advance.
 pub fn add_packages(stage: &Stage) -> Result {
-    stage.lab.run(seconds(600), &["packages", "docker.io", "docker-cli", "docker-compose"])?;
-    stage.lab.run(seconds(600), &["packages", "restic"])?;
-    monitoring::add_packages(stage)
+    for line in include_str!("packages").lines() {
+        let arguments: Vec<&str> = ["packages"].into_iter().chain(line.split(' ')).collect();
+        stage.lab.run(seconds(600), &arguments)?;
+    }
+    Ok(())
 }

@@ -30,10 +30,7 @@ const SHORT: Drill = Drill {
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "after each step: no row is lost, WAL is archived, the URL responds, the plan is empty, and the alerts equal the faults",
-    run: |stage| {
-        let seed = chosen_seed().unwrap_or(0);
-        run(stage, seed, &short_year(seed))
-    },
+    run: |stage| run(stage, 0, &short_year()),
 };
 
 pub const DRILLS: &[Drill] = &[
@@ -44,7 +41,7 @@ pub const DRILLS: &[Drill] = &[
 ];
 
 /// Returns a release, a delivered alert, a rolling restart and a restore. The full tier adds five more steps.
-fn short_year(_seed: u64) -> Vec<Kind> {
+fn short_year() -> Vec<Kind> {
     let always = [Kind::Release, Kind::Kill, Kind::Boot, Kind::Interrupt, Kind::Restore];
     let others = [Kind::Switchover, Kind::Switchover, Kind::ToggleFeature, Kind::Rotate, Kind::Patch];
     [&always[..], if Tier::of_run() == Tier::Quick { &[] } else { &others }].concat()
