@@ -25,6 +25,7 @@ INTEGRATION_TESTS = {
     "inventory::values:: inventory::foreign:: inventory::proposals:: validate:: aliases::",
     r"^src/(facts|plan|playbook)/|^tests/cases/": "cases::",
     r"^src/cmd/": "cli:: completions::",
+    r"^(Cargo\.|build\.rs|src/(main|lib)\.rs)": "cli:: compat::stored::",
     r"^src/(base|secrets)/": "properties::",
     r"^src/transport/|^src/workspace/": "ssh:: team::",
     r"^src/report/": "error_messages:: properties::output::",
@@ -41,6 +42,11 @@ COMPONENT_PLAYBOOKS = {
     "overlay": ["wireguard", "tailscale"],
     "pgbackrest": ["backup"],
     "postgres": ["patroni"],
+}
+# The drills for the commands that nearly every drill runs. Other commands get all drills that run them.
+COMMAND_DRILLS = {
+    "drift": ["drift-file", "drift-table", "drift-timer", "drift-cron", "pending-configuration"],
+    "status": ["json-fields", "diagnostics", "plan-writes-nothing", "year"],
 }
 # The drills for a change to the engine, or to the lab's own code.
 ENGINE_DRILLS = ("apply-fresh-hosts", "second-apply", "drift-file", "unreachable-host", "rolling-restart-for-setting")
@@ -154,8 +160,10 @@ def drills(paths, names_file):
         elif path.startswith("tests/lab/drills/"):
             users = files_that_match(re.escape(Path(path).name)) if not drills_in(path, names) else []
             found.update(*(drills_in(file, names) for file in [path, *users]))
-        elif command := command_of(path):
-            command = {"drift": "drift-check"}.get(command, command.replace("_", "-"))
+        elif (command := command_of(path)) in COMMAND_DRILLS:
+            found.update(COMMAND_DRILLS[command])
+        elif command:
+            command = command.replace("_", "-")
             found.update(*(drills_in(file, names) for file in files_that_match(rf'(\["|hacluster ){command}\b')))
     return sorted(found & names)
 

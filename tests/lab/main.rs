@@ -71,6 +71,7 @@ use std::process::{Command, exit};
 use command::Result;
 use plan::{Request, RunPlan};
 use runner::{Drill, coverage_problems, run_suite};
+use tier::Tier;
 
 const HELP: &str = "cargo test --test lab [-- OPTION... NAME...]
 
@@ -81,7 +82,7 @@ run the full and soak tiers, whose results are recorded.
 --since=COMMIT          count older results as not run, and repeat no drill that has passed since
 --left                  list the drills that have failed or not run, and run none
 --alone, --shared       run only the drills that need the whole machine, or only the others
---names                 list all drills
+--names                 list the drills of the full tier
 HACLUSTER_LAB=full      run every scenario once
 HACLUSTER_LAB=soak      run the repetitions, the long waits and the timing drills
 HACLUSTER_LAB=vagrant   use virtual machines, and skip drills that Vagrant cannot run
@@ -116,7 +117,8 @@ fn main() {
     let request = parse_request(&args).unwrap_or_else(|error| exit_with_error(&error));
     let (names, all) = (&request.names[..], drills::all());
     if args.iter().any(|a| a == "--names") {
-        return println!("{}", all.iter().map(|drill| drill.name).collect::<Vec<_>>().join("\n"));
+        let full = all.iter().filter(|drill| !matches!(drill.tier, Tier::Soak | Tier::Artifacts));
+        return full.for_each(|drill| println!("{}", drill.name));
     }
     let problems = coverage_problems(&all);
     if !problems.is_empty() {
@@ -166,7 +168,7 @@ fn run_selected_drills(all: &[Drill], request: &Request, only_lists: bool) -> Re
     let Some(plan) = RunPlan::new(all, request)? else {
         println!("no drill's name contains {}\n0 passed, 0 failed, 0 skipped", request.names.join(" or "));
         // `cargo test FILTER` passes the filter of other tests to this binary too.
-        return Ok(tier::Tier::of_run() == tier::Tier::Quick);
+        return Ok(Tier::of_run() == Tier::Quick);
     };
     if only_lists {
         plan.print_backlog();

@@ -27,7 +27,7 @@ pass, and names the drills that have [failed](#failed-drills) or never run.
 | Level | Meaning |
 |---|---|
 | Real program in CI | The real program runs in every `tests/all`. |
-| Real program in the full tier | The real program runs in `HACLUSTER_LAB=full tests/all`. |
+| Real program in the full tier | The real program runs in the full tier, which `tests/drills` runs. |
 | Stand-in | hacluster runs against an imitation of the program or service. |
 | Rendered only | The generated files are checked, but no program runs them. |
 
