@@ -67,10 +67,9 @@ pub fn render(drills: &[Drill]) -> Result<String> {
         let drill = drills.iter().find(|drill| drill.name == name);
         let drill = drill.ok_or(format!("tests/promises.toml names the unknown drill {name}"))?;
         let (soaked, newest) = (soak.drills.get(name), newest.drills.get(name));
-        let has_passed =
-            |record: Option<&DrillRecord>| record.is_some_and(|one| one.verdict == Verdict::Passed);
-        // A pass in the full tier has no measurements, and for a repeated drill it proves less.
-        let prefers_soak = has_passed(newest) && (has_passed(soaked) || drill.tier == Tier::Repeated);
+        // A pass in the full tier has no measurements, and does not undo a failure in the soak tier.
+        let has_passed = newest.is_some_and(|record| record.verdict == Verdict::Passed);
+        let prefers_soak = has_passed && (soaked.is_some() || drill.tier == Tier::Repeated);
         page += &render_row(promise, if prefers_soak { soaked } else { newest })?;
     }
     page += "\n## What is not guaranteed\n\n| Expectation | Reason |\n|---|---|\n";

@@ -71,18 +71,22 @@ pub fn render(drills: &[Drill]) -> Result<String> {
     let run = RunRecord::newest()?;
     let components = render_section("Components", "Component", &table.component, drills, &run)?;
     let systems = render_section("Operating systems", "System", &table.system, drills, &run)?;
-    Ok(format!("{PAGE_HEADER}{components}{systems}\n## Failed drills\n\n{}", render_failures(&run)))
+    Ok(format!("{PAGE_HEADER}{components}{systems}\n## Failed drills\n\n{}", render_failures()?))
 }
 
-fn render_failures(run: &RunRecord) -> String {
-    let failed = run.drills.iter().filter(|(_, record)| record.verdict == Verdict::Failed);
+/// Lists the drills whose latest run in either tier has failed.
+fn render_failures() -> Result<String> {
+    let (full, soak) = (RunRecord::read(Tier::Full)?, RunRecord::read(Tier::Soak)?);
+    let failed =
+        full.drills.iter().chain(&soak.drills).filter(|(_, record)| record.verdict == Verdict::Failed);
     let rows: String = failed
         .map(|(name, one)| format!("| `{name}` | {}, {} | {} |\n", one.day(), one.commit, one.failure_cell()))
         .collect();
     if rows.is_empty() {
-        return "No drill has failed in its latest run.\n".to_owned();
+        return Ok("No drill has failed in its latest run.\n".to_owned());
     }
-    format!("| Drill | Date and commit | Reason |\n|---|---|---|\n{rows}")
+    let header = "These drills failed in their latest run in the full or the soak tier.\n\n| Drill | Date and commit | Reason |";
+    Ok(format!("{header}\n|---|---|---|\n{rows}"))
 }
 
 fn check_playbooks(rows: &[Row]) -> Result {
