@@ -30,6 +30,8 @@ pub struct Request {
 pub struct Batch {
     pub drills: Vec<Drill>,
     pub lab_count: usize,
+    /// Whether the drills have passed before, and only fill the time that the more urgent ones leave.
+    pub is_repetition: bool,
 }
 
 pub struct RunPlan {
@@ -92,13 +94,13 @@ fn into_batches(drills: Vec<Drill>, request: &Request, backlog: &Backlog, lab_co
             groups.entry(key).or_default().push(drill);
         }
     }
-    let batch = |((_, is_alone), mut drills): ((_, bool), Vec<Drill>)| {
+    let batch = |((urgency, is_alone), mut drills): ((_, bool), Vec<Drill>)| {
         let lab_count = if is_alone { 1 } else { lab_count };
         if lab_count > 1 {
             // The labs finish together if they start with the longest drills.
             drills.sort_by_key(|drill| Reverse(backlog.estimate(drill)));
         }
-        Batch { drills, lab_count }
+        Batch { drills, lab_count, is_repetition: matches!(urgency, Some(Urgency::Passed(_))) }
     };
     groups.into_iter().map(batch).collect()
 }

@@ -19,6 +19,8 @@ use crate::table::{self, verdict_label};
 use crate::tier::Tier;
 use crate::{drills, failure, matrix, signals};
 
+const NO_TIME: &str = "no time left";
+
 /// An end-to-end test scenario that runs on real hosts.
 #[derive(Debug, Clone, Copy)]
 pub struct Drill {
@@ -90,8 +92,13 @@ fn run_in_labs(plan: &RunPlan) -> Result<Vec<DrillResult>> {
     crate::binary::tested_binary()?;
     let stages = (0..plan.lab_count).map(|number| Stage::new(number, !plan.is_whole_tier));
     let mut stages = stages.collect::<Result<Vec<_>>>()?;
-    let mut results = Vec::new();
+    let mut results: Vec<DrillResult> = Vec::new();
     for batch in &plan.batches {
+        // A passed drill is not repeated in place of a more urgent one that was too long.
+        if batch.is_repetition && results.iter().any(|result| result.summary == NO_TIME) {
+            results.extend(batch.drills.iter().map(|drill| DrillResult::skipped(*drill, NO_TIME)));
+            continue;
+        }
         let (used, idle) = stages.split_at_mut(batch.lab_count);
         idle.iter_mut().for_each(shut_down);
         results.extend(run_batch(used, batch, plan, &recorder));
@@ -122,7 +129,7 @@ fn run_batch(stages: &mut [Stage], batch: &Batch, plan: &RunPlan, recorder: &Rec
             results.push(if plan.has_time_for(&drill) {
                 run_drill(stage, drill, recorder)
             } else {
-                DrillResult::skipped(drill, "no time left")
+                DrillResult::skipped(drill, NO_TIME)
             });
         }
         results
