@@ -11,7 +11,11 @@ pub fn summarize(error: &str) -> String {
     // `scenario_helpers.sh` prints this line.
     let is_assertion = |line: &&str| line.starts_with("line ") && line.contains(" failed: ");
     let is_cause = |line: &&str| line.trim_start().to_lowercase().starts_with("error");
-    let text = match (error.lines().rfind(is_assertion), error.lines().skip(1).find(is_cause)) {
+    let last_stderr_line = || error.split_once("\n--- stderr\n")?.1.lines().next_back();
+    let text = match (
+        error.lines().rfind(is_assertion),
+        error.lines().skip(1).find(is_cause).or_else(last_stderr_line),
+    ) {
         (Some(assertion), _) => assertion.to_owned(),
         (None, Some(cause)) => format!("{first}: {}", cause.trim()),
         (None, None) => first.to_owned(),
@@ -31,6 +35,7 @@ pub fn self_test() -> Result {
     let script = repository_root().join("tests/lab/lab").display().to_string();
     let cases = [
         ("2 rows are lost\nsteps:".to_owned(), "2 rows are lost"),
+        ("`sh`: exit 1\n--- stderr\nwarning\ncat: no file".to_owned(), "sh: exit 1: cat: no file"),
         (format!("`{script} run apply`: exit 1\n--- stderr\nerror: no quorum"), "lab run apply: exit 1: error: no quorum"),
         (
             "`sh`: exit 1\nerror: expected\nline 7 of restore main failed: test -s /tmp/hacluster-drill-1/a.log".to_owned(),
