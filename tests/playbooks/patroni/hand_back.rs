@@ -50,7 +50,12 @@ fn the_nas_switches_over_to_a_caught_up_node() {
         Some((5, "node2".into()))
     );
     assert_eq!(switchover_result(&cluster("\"pause\": true, ", &[nas.clone(), node2.clone()])), None);
-    assert_eq!(switchover_result(&cluster("", &[nas.clone(), node1.clone()])), None);
+    // Under write load, Patroni reports a lag until the replica has published its position too.
+    assert_eq!(switchover_result(&cluster("", &[nas.clone(), node1.clone()])), Some((5, "node1".into())));
+    let behind = member("node1", "replica", (1 << 20) + 1, 100);
+    for lagging in [behind, node1.replace(": 9,", ": \"unknown\",")] {
+        assert_eq!(switchover_result(&cluster("", &[nas.clone(), lagging])), None);
+    }
     // In synchronous mode, only a synchronous standby is a candidate. Nothing happens while a node
     // is the primary.
     let quorum = member("node1", "quorum_standby", 0, 100);
