@@ -3,7 +3,7 @@
 //! The rows name only tests. Each level is derived from the tiers of those tests, and each result from the record,
 //! so the page cannot claim more than the suite has shown.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hacluster::facts::release::RELEASES;
 use serde::Deserialize;
@@ -74,18 +74,18 @@ pub fn render(drills: &[Drill]) -> Result<String> {
     Ok(format!("{PAGE_HEADER}{components}{systems}\n## Failed drills\n\n{}", render_failures()?))
 }
 
-/// Lists the drills whose latest run in either tier has failed.
+/// Lists the drills whose latest run has failed. A pass in the full tier does not undo a failure in the soak tier.
 fn render_failures() -> Result<String> {
-    let (full, soak) = (RunRecord::read(Tier::Full)?, RunRecord::read(Tier::Soak)?);
-    let failed =
-        full.drills.iter().chain(&soak.drills).filter(|(_, record)| record.verdict == Verdict::Failed);
+    let records = RunRecord::read(Tier::Soak)?.drills.into_iter().chain(RunRecord::newest()?.drills);
+    let failed: BTreeMap<_, _> = records.filter(|(_, record)| record.verdict == Verdict::Failed).collect();
     let rows: String = failed
+        .iter()
         .map(|(name, one)| format!("| `{name}` | {}, {} | {} |\n", one.day(), one.commit, one.failure_cell()))
         .collect();
     if rows.is_empty() {
         return Ok("No drill has failed in its latest run.\n".to_owned());
     }
-    let header = "These drills failed in their latest run in the full or the soak tier.\n\n| Drill | Date and commit | Reason |";
+    let header = "These drills failed in their latest run, or in their latest run of the soak tier.\n\n| Drill | Date and commit | Reason |";
     Ok(format!("{header}\n|---|---|---|\n{rows}"))
 }
 
