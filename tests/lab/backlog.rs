@@ -109,6 +109,7 @@ impl Backlog {
         let mut left = tier.to_vec();
         left.retain(|drill| !matches!(self.urgency(drill), Urgency::Passed(_)));
         left.sort_by_key(|drill| self.urgency(drill));
+        let mut text = String::new();
         for drill in &left {
             let state = match self.record.drills.get(drill.name) {
                 Some(record) if self.urgency(drill) == Urgency::Failed => {
@@ -117,16 +118,22 @@ impl Backlog {
                 Some(record) => format!("not run since {}", record.commit),
                 None => "not run".to_owned(),
             };
-            println!("{:32} {:3} min  {state}", drill.name, self.estimate(drill).as_secs().div_ceil(60));
+            text += &format!(
+                "{:32} {:3} min  {state}\n",
+                drill.name,
+                self.estimate(drill).as_secs().div_ceil(60)
+            );
         }
         for (label, drills) in [("left", &left[..]), ("whole tier", tier)] {
             let minutes = self.total(drills, lab_count).as_secs().div_ceil(60);
             let guessed = drills.iter().filter(|drill| self.passed(drill).is_none()).count();
             let (count, hours, minutes) = (drills.len(), minutes / 60, minutes % 60);
-            println!(
-                "{label}: {count} drills, about {hours} h {minutes} min; {guessed} of the times are guesses"
+            text += &format!(
+                "{label}: {count} drills, about {hours} h {minutes} min; {guessed} of the times are guesses\n"
             );
         }
+        // One write, so that a pager that quits early causes no panic.
+        print!("{text}");
     }
 }
 
