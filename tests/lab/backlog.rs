@@ -16,6 +16,9 @@ use crate::tier::Tier;
 /// The time to restore a fixture or to start new hosts, for a drill without a record.
 const SETUP_SECONDS: f64 = 25.0;
 
+/// The time to build a fixture that no record shows.
+const BUILD_SECONDS: f64 = 150.0;
+
 /// The reason to run a drill. Smaller values run first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Urgency {
@@ -88,6 +91,7 @@ impl Backlog {
     pub fn estimate(&self, drill: &Drill) -> Duration {
         let usual = match drill.start_state {
             StartState::FreshWithContainers => 500.0,
+            state if state.has_phases() => 350.0,
             StartState::Bare | StartState::Bookworm | StartState::Fresh => 350.0,
             _ if drill.modifies_hosts => 150.0,
             _ => 45.0,
@@ -98,10 +102,25 @@ impl Backlog {
         Duration::from_secs_f64(setup + self.passed(drill).map_or(guess, |record| record.run_seconds))
     }
 
+    /// Returns the expected duration of `drills` in one lab, which builds each fixture once.
+    fn sum(&self, drills: &[Drill], is_counted: fn(&Drill) -> bool) -> Duration {
+        let drills = drills.iter().filter(|drill| is_counted(drill));
+        let mut builds = BTreeMap::new();
+        for drill in drills.clone().filter(|drill| drill.start_state.fixture().is_some()) {
+            let seconds = builds.entry(drill.start_state).or_insert(BUILD_SECONDS);
+            *seconds = self.passed(drill).map_or(0.0, |record| record.setup_seconds).max(*seconds);
+        }
+        drills
+            .map(|drill| self.estimate(drill))
+            .chain(builds.into_values().map(Duration::from_secs_f64))
+            .sum()
+    }
+
     /// Returns the expected duration of `drills` in `lab_count` labs.
     fn total(&self, drills: &[Drill], lab_count: usize) -> Duration {
-        let labs = |drill| if drills::runs_alone(drill) { 1 } else { u32::try_from(lab_count).unwrap_or(1) };
-        drills.iter().map(|drill| self.estimate(drill) / labs(drill)).sum()
+        let shared =
+            self.sum(drills, |drill| !drills::runs_alone(drill)) / u32::try_from(lab_count).unwrap_or(1);
+        self.sum(drills, drills::runs_alone) + shared.max(self.sum(drills, drills::has_monitoring))
     }
 
     /// Prints the drills of `tier` that have failed or not run, and the time that they and the whole tier need.

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::command::{Result, RunningCommand, TimedCommand, wait_for};
 use crate::lab::{HOSTS, repository_root, seconds};
+use crate::operator_dir::read;
 use crate::stage::Stage;
 use crate::test_certificate::TestCertificate;
 
@@ -24,10 +25,7 @@ const READER_CREDENTIALS: [&str; 2] = ["lab-reader-key", "lab-reader-secret"];
 
 /// A running S3 server, which is stopped when this value is dropped.
 #[derive(Debug)]
-pub struct S3Server {
-    running: Option<RunningCommand>,
-    ca_pem: String,
-}
+pub struct S3Server(RunningCommand);
 
 impl S3Server {
     /// Starts an empty server. The server creates a bucket when the first object is written to it.
@@ -64,14 +62,18 @@ impl S3Server {
             "-volume.max=64".to_owned(),
         ];
         let args: Vec<&str> = args.iter().map(String::as_str).collect();
-        let running = Some(stage.lab.in_network(seconds(3600), &args).start()?);
+        let running = stage.lab.in_network(seconds(3600), &args).start()?;
         let (ca_file, url) = (path_of("bucket-ca.crt"), format!("https://{ENDPOINT}/"));
         wait_for("the bucket", seconds(60), seconds(1), || {
             let curl = ["curl", "-s", "-o", "/dev/null", "-m", "2", "--cacert", &ca_file, &url];
             stage.lab.in_network(seconds(5), &curl).run()?.ok()
         })?;
-        let authority = fs::read_to_string(ca_file).map_err(|e| e.to_string())?;
-        Ok(Self { running, ca_pem: authority })
+        Ok(Self(running))
+    }
+
+    /// Keeps the server running for as long as the fixture.
+    pub fn add_to_fixture(self, stage: &mut Stage) {
+        stage.servers.push(self.0);
     }
 
     /// Creates an empty bucket.
@@ -105,17 +107,17 @@ impl S3Server {
     }
 
     /// Installs the server's CA certificate in the trust store of every host.
-    pub fn install_ca(&self, stage: &Stage) -> Result {
+    pub fn install_ca(stage: &Stage) -> Result {
         let text = format!(
             "cat >/usr/local/share/ca-certificates/bucket.crt <<'END'\n{}END\nupdate-ca-certificates",
-            self.ca_pem
+            read_ca(stage)?
         );
         stage.lab.on_all(&HOSTS, &text).map(drop)
     }
 
     /// Sets `s3.ca_certificate` to the server's CA certificate.
-    pub fn declare_ca(&self, stage: &Stage) -> Result {
-        stage.workdir.edit("[s3]\n", &format!("[s3]\nca_certificate = '''\n{}'''\n", self.ca_pem))
+    pub fn declare_ca(stage: &Stage) -> Result {
+        stage.workdir.edit("[s3]\n", &format!("[s3]\nca_certificate = '''\n{}'''\n", read_ca(stage)?))
     }
 
     /// Adds the endpoint to `cluster.toml` and the credentials to the secrets.
@@ -136,11 +138,8 @@ impl S3Server {
     }
 }
 
-impl Drop for S3Server {
-    fn drop(&mut self) {
-        // Errors are ignored because the server's data is no longer needed.
-        let _ = self.running.take().map(RunningCommand::terminate);
-    }
+fn read_ca(stage: &Stage) -> Result<String> {
+    read(&stage.workdir.path("bucket/bucket-ca.crt"))
 }
 
 fn start_faulty_endpoint(stage: &Stage, program: &str, extra_args: &[&str]) -> Result<RunningCommand> {

@@ -1,11 +1,14 @@
 //! The states in which drills start, and the fixtures among them.
 //!
-//! A fixture is a running cluster that several drills share. A lab builds each fixture once, from its parent,
-//! and keeps a snapshot of it. Drills that leave the hosts as they found them run one after another on the
-//! live cluster, and any other drill is followed by a restore of the snapshot.
+//! A fixture is a running cluster that several drills share. Drills that leave the hosts as they found them run one
+//! after another on that cluster. After any other drill, the lab restores the fixture's snapshot.
+//!
+//! A fixture has no snapshot if it has containers or a server outside the hosts, if a reboot would raise alerts, or if
+//! too few drills use it. Its drills are the phases of one installation: one lab runs them in a row, and only the last
+//! may modify the hosts.
 
 use crate::command::Result;
-use crate::drills::{enable_backups, enable_sentinel};
+use crate::drills::fixtures;
 use crate::lab::{HostOs, is_vagrant};
 use crate::stage::Stage;
 
@@ -28,11 +31,20 @@ pub enum StartState {
     Backups,
     /// Like `Applied`, with Redis and Sentinel on three nodes.
     Sentinel,
+    /// Like `Applied`, with a backup repository in an S3 bucket that has a first backup.
+    Bucket,
+    /// Two database servers and a witness, beside a plain PostgreSQL server from which they can import.
+    Import,
+    /// The two example regions, of which `eu` is the primary.
+    Regions,
+    /// Three database nodes and a backup host, with monitoring and the receivers of its notifications.
+    Monitoring,
+    /// Three K3s servers that run one pod each of a sample application.
+    Kubernetes,
 }
 
 /// The recipe of a cluster that drills share.
 pub struct Fixture {
-    /// The name of the snapshot.
     pub name: &'static str,
     pub parent: StartState,
     /// Turns the parent into this fixture.
@@ -46,17 +58,31 @@ impl StartState {
             Self::Bare | Self::Bookworm | Self::Fresh | Self::FreshWithContainers => return None,
             Self::Applied => ("applied", Self::Fresh, |stage| stage.apply().map(drop)),
             Self::Synchronous => ("synchronous", Self::Applied, enable_synchronous_replication),
-            Self::Backups => ("backups", Self::Applied, enable_backups),
-            Self::Sentinel => ("sentinel", Self::Applied, enable_sentinel),
+            Self::Backups => ("backups", Self::Applied, fixtures::enable_backups),
+            Self::Sentinel => ("sentinel", Self::Applied, fixtures::enable_sentinel),
+            Self::Bucket => ("bucket", Self::Applied, fixtures::enable_bucket_backups),
+            Self::Import => ("import", Self::Fresh, fixtures::install_with_source),
+            Self::Regions => ("regions", Self::Fresh, fixtures::install_regions),
+            Self::Monitoring => ("monitoring", Self::Fresh, fixtures::install_monitoring),
+            Self::Kubernetes => ("kubernetes", Self::FreshWithContainers, fixtures::install_kubernetes),
         };
         Some(Fixture { name, parent, build })
+    }
+
+    /// Returns whether this is a fixture without a snapshot.
+    pub fn has_phases(self) -> bool {
+        matches!(self, Self::Bucket | Self::Import | Self::Regions | Self::Monitoring | Self::Kubernetes)
+    }
+
+    pub fn has_containers(self) -> bool {
+        matches!(self, Self::FreshWithContainers | Self::Kubernetes)
     }
 
     pub fn host_os(self) -> HostOs {
         match self {
             Self::Bare => HostOs::BareTrixie,
             Self::Bookworm => HostOs::Bookworm,
-            Self::FreshWithContainers if !is_vagrant() => HostOs::TrixieWithContainers,
+            _ if self.has_containers() && !is_vagrant() => HostOs::TrixieWithContainers,
             _ => HostOs::Trixie,
         }
     }

@@ -123,19 +123,22 @@ fn run_batch(stages: &mut [Stage], batch: &Batch, plan: &RunPlan, recorder: &Rec
     let needs_priority = Tier::of_run() != Tier::Quick || batch.drills.iter().any(drills::runs_alone);
     let _priority = needs_priority.then(RaisedPriority::acquire);
     let queue = Queue::new(batch.drills.clone());
-    let drain = |stage: &mut Stage| {
+    let drain = |number: usize, stage: &mut Stage| {
         let mut results = Vec::new();
-        while let Some(drill) = queue.take(stage.state()) {
-            results.push(if plan.has_time_for(&drill) {
-                run_drill(stage, drill, recorder)
-            } else {
-                DrillResult::skipped(drill, NO_TIME)
-            });
+        while let Some(drills) = queue.take(stage.state(), number == 0) {
+            results.extend(drills.into_iter().map(|drill| {
+                if plan.has_time_for(&drill) {
+                    run_drill(stage, drill, recorder)
+                } else {
+                    DrillResult::skipped(drill, NO_TIME)
+                }
+            }));
         }
         results
     };
     thread::scope(|scope| {
-        let jobs: Vec<_> = stages.iter_mut().map(|stage| scope.spawn(|| drain(stage))).collect();
+        let labs = stages.iter_mut().enumerate();
+        let jobs: Vec<_> = labs.map(|(number, stage)| scope.spawn(move || drain(number, stage))).collect();
         // A panic inside a drill has already become its result. Any other panic is propagated,
         // because results would be missing.
         jobs.into_iter().flat_map(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cluster::ClusterClient;
-use crate::command::{Output, Result, ensure};
+use crate::command::{Output, Result, RunningCommand, ensure};
 use crate::fixture::{Fixture, StartState};
 use crate::lab::{HOSTS, HostOs, Lab, is_vagrant, seconds};
 use crate::observed::OutageLimits;
@@ -29,6 +29,8 @@ pub struct Stage {
     pub outage_limits: OutageLimits,
     /// The named measurements of the current drill, in seconds.
     pub measurements: BTreeMap<String, Vec<f64>>,
+    /// The fixture's servers outside the hosts. They stop when the hosts are replaced.
+    pub servers: Vec<RunningCommand>,
     /// The state of the hosts, or `None` if a drill has changed them.
     state: Option<StartState>,
     /// Whether this run has started the lab. Until then, it may hold the leftovers of a demo or a crashed run.
@@ -54,6 +56,7 @@ impl Stage {
             scanner: SecretScanner::start(),
             outage_limits: OutageLimits::default(),
             measurements: BTreeMap::new(),
+            servers: Vec::new(),
             state: None,
             is_up: false,
             snapshots: BTreeMap::new(),
@@ -95,12 +98,15 @@ impl Stage {
         if let Some(error) = self.broken_fixtures.get(&state) {
             return Err(error.clone());
         }
-        if self.state != Some(state) {
+        if self.state != Some(state) && state.has_phases() {
+            self.build(state, &fixture)?;
+        } else if self.state != Some(state) {
             self.leave_hosts(state.host_os())?;
             if self.load_snapshot(state)? {
                 self.restore(state, &fixture).inspect_err(|_| SavedFixture::forget(&self.lab, &fixture))?;
             } else {
                 self.build(state, &fixture)?;
+                self.take_snapshot(state, &fixture)?;
             }
         }
         self.state = Some(state);
@@ -118,12 +124,12 @@ impl Stage {
         built.inspect_err(|error| {
             let summary = format!("no fixture {}: {}", fixture.name, crate::failure::summarize(error));
             self.broken_fixtures.insert(state, summary);
-        })?;
-        self.take_snapshot(state, fixture)
+        })
     }
 
     /// Selects the system of the next hosts. Removes the lab if it cannot be used for them.
     fn leave_hosts(&mut self, next: HostOs) -> Result {
+        self.servers.clear();
         // Hosts that run containers need another kind of store.
         if !self.is_up || [self.lab.os, next].contains(&HostOs::TrixieWithContainers) {
             self.shut_down()?;
@@ -149,6 +155,7 @@ impl Stage {
     /// Removes the lab with its snapshots.
     pub fn shut_down(&mut self) -> Result {
         (self.state, self.is_up) = (None, false);
+        self.servers.clear();
         self.snapshots.clear();
         self.lab.down().map(drop)
     }

@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,
-    modifies_hosts: true,
+    modifies_hosts: false,
     expected: "6 boot orders, 2 without the NAS: writes through the VIP within 2 minutes",
     run: recovers_in_any_boot_order,
 }];
@@ -66,6 +66,7 @@ fn recovers_in_any_boot_order(stage: &mut Stage) -> Result<String> {
     }
     let rows = sql.run("select count(distinct number) from booted")?;
     ensure!(rows == "6", "{rows} of 6 rows are there");
+    sql.run("drop table booted")?;
     stage.expect_converged()?;
     Ok(format!("writes resumed after {} s, all rows there", durations.join(", ")))
 }

@@ -12,7 +12,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,
-    modifies_hosts: true,
+    modifies_hosts: false,
     expected: "a terminal requires confirmation or a flag; a script gets no prompt",
     run: prompts_only_on_a_terminal,
 }];

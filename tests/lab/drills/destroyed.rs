@@ -72,8 +72,8 @@ pub(super) fn decrypt_dump(stage: &Stage, file: &str) -> Result<String> {
 }
 
 fn check_dumps(stage: &mut Stage) -> Result<String> {
-    let bucket = S3Server::start(stage)?;
-    bucket.install_ca(stage)?;
+    let _bucket = S3Server::start(stage)?;
+    S3Server::install_ca(stage)?;
     S3Server::add_to_inventory(stage)?;
     let dumps_enabled = format!(
         "[dumps]\nhosts = [\"node1\"]\noffsite = true\nrecipients = [\"{}\"]",

@@ -16,12 +16,15 @@ const fn drill(name: &'static str, tier: Tier, run: fn(&mut Stage) -> Result<Str
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("drill-all", Tier::Full, |stage| {
-        let harmless = ["cut-internet", "pause-etcd", "wipe-standby"];
-        let others =
-            ["kill-leader", "kill-two", "power-cut", "isolate-leader", "isolate-nas", "pause-leader"];
-        run_builtin_drills(stage, &[&harmless[..], &others].concat())
-    }),
+    Drill {
+        modifies_hosts: false,
+        ..drill("drill-all", Tier::Full, |stage| {
+            let harmless = ["cut-internet", "pause-etcd", "wipe-standby"];
+            let others =
+                ["kill-leader", "kill-two", "power-cut", "isolate-leader", "isolate-nas", "pause-leader"];
+            run_builtin_drills(stage, &[&harmless[..], &others].concat())
+        })
+    },
     drill("drill-in-turn", Tier::Full, |stage| {
         stage.workdir.edit("[etcd]", "[etcd]\nlast_man_standing = true")?;
         stage.expect(0, &["apply", "--auto-approve"])?;

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use crate::artifacts::Artifact;
+use crate::bucket::S3Server;
 use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
 use crate::fixture::StartState;
 use crate::kubernetes;
@@ -20,9 +21,9 @@ pub const DRILLS: &[Drill] = &[
         name: "k3s",
         cases: &[],
         tier: Tier::Full,
-        start_state: StartState::FreshWithContainers,
+        start_state: StartState::Kubernetes,
         modifies_hosts: true,
-        expected: "three servers and their pods start, survive a power cut and an empty disk, and are removed",
+        expected: "three servers survive a power cut, an empty disk and an upgrade, return from S3 after a failed upload was reported, and are removed",
         run: check_server_lifecycle,
     },
     Drill {
@@ -93,16 +94,52 @@ fn destroy_and_check(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
+/// Checks that a snapshot that the bucket rejects fails `apply`, and that `status` does not count it.
+fn check_snapshot_upload(stage: &mut Stage) -> Result {
+    S3Server::create_bucket(stage, "cold")?;
+    let table = "[s3]\nenabled  = false\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n\n[k3s]\n";
+    stage.workdir.edit("[k3s]\n", table)?;
+    S3Server::add_to_inventory(stage)?;
+    S3Server::declare_ca(stage)?;
+    S3Server::set_credentials(stage, false)?;
+    let refused = stage.expect(1, &["apply", "--auto-approve"])?;
+    ensure!(refused.combined().contains("K3s did not upload its snapshot"), "{}", refused.describe());
+    let status = stage.hacluster(&["status"])?;
+    ensure!(status.stdout.contains("no snapshot in the bucket"), "{}", status.describe());
+    S3Server::set_credentials(stage, true)?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    let status = stage.expect(0, &["status"])?;
+    ensure!(status.stdout.contains("newest snapshot in the bucket is from"), "{}", status.describe());
+    check_all_servers_wiped(stage)
+}
+
+/// Checks that an empty cluster is refused while the bucket has snapshots, and that the printed command restores them.
+fn check_all_servers_wiped(stage: &mut Stage) -> Result {
+    stage.lab.control(&[&["reset"][..], &NODES].concat())?;
+    let refused = stage.expect(1, &["apply", "--auto-approve"])?;
+    let text = refused.combined().split_whitespace().collect::<Vec<_>>().join(" ");
+    let command = text.split('`').find(|part| part.starts_with("hacluster k3s-snapshot restore"));
+    let command = command.ok_or_else(|| format!("no restore command: {}", refused.describe()))?;
+    stage.expect(0, &command.split(' ').skip(1).chain(["--confirm", "kube"]).collect::<Vec<_>>())?;
+    let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
+    ensure!(proof.trim() == "b", "the restored cluster has '{proof}'");
+    stage.expect_converged().map(drop)
+}
+
+pub fn install_kubernetes(stage: &mut Stage) -> Result {
     let servers = kubernetes::servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &IMAGES)?;
     stage.workdir.write("playbooks/web.toml", include_str!("k3s_web.toml"))?;
     write_k3s_inventory(stage, &servers[0].version)?;
-    let applied = stage.expect(0, &["apply", "--auto-approve"])?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
     wait_until_serving(stage)?;
-    check_dns_pods(stage)?;
+    check_dns_pods(stage)
+}
+
+fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
+    let servers = kubernetes::servers(stage)?;
     stage.lab.sh("node2", "kubectl create configmap proof --from-literal=a=b")?;
 
     stage.lab.control(&[&["kill"][..], &NODES].concat())?;
@@ -120,8 +157,8 @@ fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
     let print_version =
         if kubernetes::is_mock(&servers) { "readlink /usr/local/bin/k3s" } else { "kubectl version -o json" };
     let mut upgraded = String::new();
-    for newer in &servers[1..] {
-        write_k3s_inventory(stage, &newer.version)?;
+    for (older, newer) in servers.iter().zip(&servers[1..]) {
+        stage.workdir.edit(&older.version, &newer.version)?;
         let rolled = stage.expect(0, &["apply", "--auto-approve", "-v"])?;
         let output = stage.lab.sh("node1", print_version)?;
         ensure!(output.contains(&newer.version), "node1 does not run {}: {output}", newer.version);
@@ -132,11 +169,13 @@ fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
         upgraded = format!("; {} in {:.0} s", newer.version, rolled.took.as_secs_f64());
     }
     check_dns_pods(stage)?;
+    let _bucket = S3Server::start(stage)?;
+    check_snapshot_upload(stage)?;
+    wait_until_serving(stage)?;
     destroy_and_check(stage)?;
     Ok(format!(
-        "{}: applied in {:.0} s; healthy {recovery_secs:.0} s after a power cut{upgraded}",
-        kubernetes::version_label(&servers),
-        applied.took.as_secs_f64()
+        "{}: healthy {recovery_secs:.0} s after a power cut{upgraded}",
+        kubernetes::version_label(&servers)
     ))
 }
 

@@ -3,9 +3,9 @@
 
 use std::time::Instant;
 
+use super::k3s::wait_until_serving;
 use crate::command::{POLL_INTERVAL, Result, ensure, wait_for};
 use crate::fixture::StartState;
-use crate::kubernetes;
 use crate::lab::{NODES, seconds};
 use crate::runner::Drill;
 use crate::stage::Stage;
@@ -15,8 +15,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-availability",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::FreshWithContainers,
-    modifies_hosts: true,
+    start_state: StartState::Kubernetes,
+    modifies_hosts: false,
     expected: "the API answers again in 20 s; a new token; one that hangs stops the roll; a snapshot comes back",
     run: check_availability,
 }];
@@ -120,14 +120,12 @@ fn measure_snapshot_restore(stage: &mut Stage) -> Result<f64> {
 }
 
 fn check_availability(stage: &mut Stage) -> Result<String> {
-    let servers = kubernetes::servers(stage)?;
-    kubernetes::write_playbook(stage, &servers, &[])?;
-    super::k3s::write_k3s_inventory(stage, &servers[0].version)?;
-    stage.expect(0, &["apply", "--auto-approve"])?;
-    stage.expect_converged()?;
     let gap = measure_vip_failover(stage)?;
     check_token_rotation(stage)?;
     check_hung_restart(stage)?;
     let restore_secs = measure_snapshot_restore(stage)?;
-    Ok(format!("API away for {gap:.1} s; restored in {restore_secs:.0} s"))
+    stage.lab.sh("node1", "kubectl delete configmap proof")?;
+    stage.lab.on_all(&NODES, "cd /var/lib/rancher/k3s && rm -rf server-before server/db/snapshots/kept*")?;
+    wait_until_serving(stage)?;
+    Ok(format!("API unreachable for {gap:.1} s; restored in {restore_secs:.0} s"))
 }

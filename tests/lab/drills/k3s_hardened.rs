@@ -40,8 +40,8 @@ const SAVE_SNAPSHOT: &str =
 const READ_MARKER: &str = "kubectl get configmap proof -o jsonpath={.data.a}";
 
 fn check_hardening_and_restore(stage: &mut Stage) -> Result<String> {
-    let bucket = S3Server::start(stage)?;
-    bucket.install_ca(stage)?;
+    let _bucket = S3Server::start(stage)?;
+    S3Server::install_ca(stage)?;
     let servers = Artifact::all_named("k3s")?;
     kubernetes::write_playbook(stage, &servers, &["docker.io/library/busybox:1.36"])?;
     super::k3s::write_k3s_inventory(stage, &servers[0].version)?;
@@ -67,7 +67,7 @@ fn check_hardening_and_restore(stage: &mut Stage) -> Result<String> {
     ensure!(status.contains("newest snapshot in the bucket is from 0 min ago"), "{status}");
 
     stage.lab.control(&[&["reset"][..], &NODES].concat())?;
-    bucket.install_ca(stage)?;
+    S3Server::install_ca(stage)?;
     let start = Instant::now();
     stage.expect(0, &["apply", "--auto-approve"])?;
     restore_snapshot(stage, &name)?;

@@ -1,12 +1,10 @@
-//! Drill for forming a K3s cluster and managing Kubernetes objects in it.
+//! Drill for managing Kubernetes objects.
 //!
 //! It uses the real K3s if the lab's artifacts include it, and otherwise the stand-in in
 //! `tests/lab/k3s`.
 
-use crate::bucket::S3Server;
 use crate::command::{Result, ensure};
 use crate::fixture::StartState;
-use crate::kubernetes;
 use crate::lab::NODES;
 use crate::operator_dir::read;
 use crate::runner::Drill;
@@ -17,10 +15,10 @@ pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-objects",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::FreshWithContainers,
-    modifies_hosts: true,
-    expected: "three servers form one cluster and an empty one joins; objects are planned, created, repaired and deleted; a failed snapshot upload is reported",
-    run: check_cluster_and_objects,
+    start_state: StartState::Kubernetes,
+    modifies_hosts: false,
+    expected: "objects are planned, created, repaired and deleted",
+    run: check_objects,
 }];
 
 /// A user playbook with an application's objects. `MORE` is a placeholder for further objects.
@@ -172,55 +170,8 @@ fn check_object_lifecycle(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// Checks that a snapshot that the bucket rejects fails `apply`, and that `status` does not count it.
-fn check_snapshot_upload(stage: &mut Stage) -> Result {
-    let bucket = S3Server::start(stage)?;
-    S3Server::create_bucket(stage, "cold")?;
-    let table = "[s3]\nenabled  = false\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n\n[k3s]\n";
-    stage.workdir.edit("[k3s]\n", table)?;
-    S3Server::add_to_inventory(stage)?;
-    bucket.declare_ca(stage)?;
-    S3Server::set_credentials(stage, false)?;
-    let refused = stage.expect(1, &["apply", "--auto-approve"])?;
-    ensure!(refused.combined().contains("K3s did not upload its snapshot"), "{}", refused.describe());
-    let status = stage.hacluster(&["status"])?;
-    ensure!(status.stdout.contains("no snapshot in the bucket"), "{}", status.describe());
-    S3Server::set_credentials(stage, true)?;
-    stage.expect(0, &["apply", "--auto-approve"])?;
-    let status = stage.expect(0, &["status"])?;
-    ensure!(status.stdout.contains("newest snapshot in the bucket is from"), "{}", status.describe());
-    check_all_servers_wiped(stage)
-}
-
-/// Checks that an empty cluster is refused while the bucket has snapshots, and that the printed command restores them.
-fn check_all_servers_wiped(stage: &mut Stage) -> Result {
-    stage.lab.control(&[&["reset"][..], &NODES].concat())?;
-    let refused = stage.expect(1, &["apply", "--auto-approve"])?;
-    let text = refused.combined().split_whitespace().collect::<Vec<_>>().join(" ");
-    let command = text.split('`').find(|part| part.starts_with("hacluster k3s-snapshot restore"));
-    let command = command.ok_or_else(|| format!("no restore command: {}", refused.describe()))?;
-    stage.expect(0, &command.split(' ').skip(1).chain(["--confirm", "kube"]).collect::<Vec<_>>())?;
-    let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
-    ensure!(proof.trim() == "b", "the restored cluster has '{proof}'");
-    stage.expect_converged().map(drop)
-}
-
-fn check_cluster_and_objects(stage: &mut Stage) -> Result<String> {
-    let servers = kubernetes::servers(stage)?;
-    kubernetes::write_playbook(stage, &servers, &[])?;
-    super::k3s::write_k3s_inventory(stage, &servers[0].version)?;
-    let applied = stage.expect(0, &["apply", "--auto-approve"])?;
-    stage.expect_converged()?;
-    stage.expect(0, &["drift-check"])?;
-    stage.lab.sh("node2", "kubectl create configmap proof --from-literal=a=b")?;
-
-    // The first host in the inventory must rejoin after a reset, not bootstrap a second cluster.
-    stage.lab.control(&["reset", "node1"])?;
-    stage.expect(0, &["apply", "--auto-approve"])?;
-    let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
-    ensure!(proof.trim() == "b", "node1 has another cluster: '{proof}'");
+fn check_objects(stage: &mut Stage) -> Result<String> {
     check_object_lifecycle(stage)?;
-    check_snapshot_upload(stage)?;
     stage.expect(0, &["kubeconfig", "--merge", "--context", "own"])?;
     let config = read(&stage.workdir.path("home/.kube/config"))?;
     ensure!(
@@ -228,6 +179,5 @@ fn check_cluster_and_objects(stage: &mut Stage) -> Result<String> {
         "{}",
         config.len()
     );
-    let version = kubernetes::version_label(&servers);
-    Ok(format!("{version}: applied in {:.0} s", applied.took.as_secs_f64()))
+    Ok("a conflict was refused, a webhook was retried, and an edit was reverted".to_owned())
 }

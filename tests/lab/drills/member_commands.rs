@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,
-    modifies_hosts: true,
+    modifies_hosts: false,
     expected: "a new primary within 5 s, a reinitialized replica, and a pause that expires",
     run: member_commands_work,
 }];
@@ -75,5 +75,5 @@ fn check_drain(stage: &mut Stage, cluster: &ClusterClient) -> Result {
     let (_, etcd) = cluster.etcd_health("node1")?;
     let leader = cluster.leader("node1")?;
     ensure!(leader != host && etcd != host, "{host} was to lead nothing: {leader} and {etcd} lead");
-    Ok(())
+    stage.expect(0, &["node", "undrain", &host]).map(drop)
 }

@@ -139,19 +139,31 @@ mod year;
 mod settings_rollback;
 mod invalid_inventory;
 
-pub use self::recovery::enable_backups;
-pub use self::sentinel::enable_sentinel;
-use crate::fixture::StartState;
 use crate::runner::Drill;
+
+/// The recipes of the fixtures.
+pub mod fixtures {
+    pub use super::import::install_with_source;
+    pub use super::k3s::install_kubernetes;
+    pub use super::monitoring::install_monitoring;
+    pub use super::recovery::enable_backups;
+    pub use super::regions::install_regions;
+    pub use super::restored::enable_bucket_backups;
+    pub use super::sentinel::enable_sentinel;
+}
 
 pub fn all() -> Vec<Drill> {
     [OTHERS.concat(), faults::drills(), MONITORED.concat()].concat()
 }
 
-/// Returns whether the drill has containers or monitoring, which time out beside a second lab.
+/// Returns whether the drill has containers, which time out beside a second lab.
 pub fn runs_alone(drill: &Drill) -> bool {
-    drill.start_state == StartState::FreshWithContainers
-        || MONITORED.iter().copied().flatten().any(|other| other.name == drill.name)
+    drill.start_state.has_containers()
+}
+
+/// Returns whether the drill installs monitoring. Such a drill mostly waits for alerts, so another kind can run beside it.
+pub fn has_monitoring(drill: &Drill) -> bool {
+    MONITORED.iter().copied().flatten().any(|other| other.name == drill.name)
 }
 
 const MONITORED: &[&[Drill]] =

@@ -70,10 +70,10 @@ fn check_offsite_retention(stage: &mut Stage) -> Result {
 }
 
 fn recover_from_offsite_copy(stage: &mut Stage) -> Result<String> {
-    let bucket = S3Server::start(stage)?;
+    let _bucket = S3Server::start(stage)?;
     stage.workdir.edit("[backup]\nenabled = false", BACKUP_SETTINGS)?;
     S3Server::add_to_inventory(stage)?;
-    bucket.declare_ca(stage)?;
+    S3Server::declare_ca(stage)?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     wait_for_first_backup(stage)?;
     query_primary(stage, "create table kept as select generate_series(1, 1000) as id")?;

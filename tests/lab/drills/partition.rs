@@ -18,7 +18,7 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
         cases: &[],
         tier: Tier::Full,
         start_state: StartState::Synchronous,
-        modifies_hosts: true,
+        modifies_hosts: false,
         expected,
         run,
     }

@@ -16,16 +16,13 @@ const fn drill(
     expected: &'static str,
     run: fn(&mut Stage) -> Result<String>,
 ) -> Drill {
-    Drill { name, cases: &[], tier, start_state: StartState::Applied, modifies_hosts: true, expected, run }
+    Drill { name, cases: &[], tier, start_state: StartState::Applied, modifies_hosts: false, expected, run }
 }
 
 pub const DRILLS: &[Drill] = &[
-    Drill {
-        modifies_hosts: false,
-        ..drill("leader-killed", Tier::Quick, "etcd's leader is elsewhere: writes in <= 25 s", |s| {
-            kill_primary(s, EtcdLeaderPlacement::MovedAway, 1, 25.0)
-        })
-    },
+    drill("leader-killed", Tier::Quick, "etcd's leader is elsewhere: writes in <= 25 s", |s| {
+        kill_primary(s, EtcdLeaderPlacement::MovedAway, 1, 25.0)
+    }),
     drill("two-killed", Tier::Full, "survivor promoted, VIP follows", |s| kill_two_nodes(s, 45.0)),
     Drill {
         cases: &["F82"],
@@ -38,12 +35,18 @@ pub const DRILLS: &[Drill] = &[
     drill("leader-killed-fast-etcd-off", Tier::Soak, "writes in <= 30 s", |s| {
         kill_primary(s, EtcdLeaderPlacement::OtherHost, 3, 30.0)
     }),
-    drill("leader-killed-norm-etcd-on", Tier::Repeated, "writes in <= 60 s", |s| {
-        kill_primary_with_norm_preset(s, EtcdLeaderPlacement::SameHost)
-    }),
-    drill("leader-killed-norm-etcd-off", Tier::Soak, "writes in <= 60 s", |s| {
-        kill_primary_with_norm_preset(s, EtcdLeaderPlacement::OtherHost)
-    }),
+    Drill {
+        modifies_hosts: true,
+        ..drill("leader-killed-norm-etcd-on", Tier::Repeated, "writes in <= 60 s", |s| {
+            kill_primary_with_norm_preset(s, EtcdLeaderPlacement::SameHost)
+        })
+    },
+    Drill {
+        modifies_hosts: true,
+        ..drill("leader-killed-norm-etcd-off", Tier::Soak, "writes in <= 60 s", |s| {
+            kill_primary_with_norm_preset(s, EtcdLeaderPlacement::OtherHost)
+        })
+    },
 ];
 
 /// The location of the etcd leader when the primary's host loses power.

@@ -3,20 +3,21 @@
 
 use std::thread::sleep;
 
-use super::restored::{enable_bucket_backups, query_primary};
+use super::restored::query_primary;
+use crate::bucket::S3Server;
 use crate::command::{Result, ensure};
 use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::Drill;
 use crate::stage::Stage;
-use crate::tier::Tier;
+use crate::tier::{Tier, unless_soaking};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "restore-from-wal-archive",
     cases: &[],
-    tier: Tier::Full,
-    start_state: StartState::Applied,
+    tier: Tier::Repeated,
+    start_state: StartState::Bucket,
     modifies_hosts: true,
     expected: "no more than the last minute is lost",
     run: restores_after_losing_all_hosts,
@@ -27,11 +28,11 @@ pub const DRILLS: &[Drill] = &[Drill {
 const MAX_LOSS_SECONDS: f64 = 65.0;
 const SIZE_QUERY: &str = "select sum(pg_database_size(oid)) / 1048576 from pg_database";
 
-/// Inserts about a gigabyte of data that compresses poorly.
+/// Inserts data that compresses poorly: a gigabyte in the soak tier, which records the time of the restore.
 fn insert_bulk_data(stage: &Stage) -> Result {
     query_primary(stage, "create table much (word text)")?;
     // Each statement must end within the time limit of a query, while the replicas and the archive share the CPUs.
-    for batch in 0..16 {
+    for batch in 0..unless_soaking(1, 16) {
         let rows = format!("generate_series({batch} * 975000 + 1, ({batch} + 1) * 975000) as number");
         query_primary(stage, &format!("insert into much select md5(number::text) from {rows}"))?;
     }
@@ -39,7 +40,6 @@ fn insert_bulk_data(stage: &Stage) -> Result {
 }
 
 fn restores_after_losing_all_hosts(stage: &mut Stage) -> Result<String> {
-    let bucket = enable_bucket_backups(stage)?;
     insert_bulk_data(stage)?;
     let full_backup = ["backup", "now", "--full"];
     stage.workdir.hacluster(&stage.lab, seconds(600), &full_backup).run()?.ok()?;
@@ -50,7 +50,7 @@ fn restores_after_losing_all_hosts(stage: &mut Stage) -> Result<String> {
     sleep(seconds(100));
     let failed_at = unix_time();
     stage.lab.control(&[&["reset"][..], &HOSTS].concat())?;
-    bucket.install_ca(stage)?;
+    S3Server::install_ca(stage)?;
     let refusal = stage.expect(1, &["apply", "--auto-approve"])?.combined();
     ensure!(refusal.contains("holds backups of an earlier database"), "{refusal}");
     let restored = stage.expect(0, &["restore", "latest", "--confirm", "cold"])?;

@@ -42,15 +42,14 @@ pub(super) fn wait_for_first_backup(stage: &Stage) -> Result {
 }
 
 /// Configures backups to an S3 bucket and waits for the first backup.
-pub(super) fn enable_bucket_backups(stage: &mut Stage) -> Result<S3Server> {
-    let bucket = S3Server::start(stage)?;
-    bucket.install_ca(stage)?;
+pub fn enable_bucket_backups(stage: &mut Stage) -> Result {
+    S3Server::start(stage)?.add_to_fixture(stage);
+    S3Server::install_ca(stage)?;
     stage.workdir.edit("[backup]\nenabled = false", "[backup]\nrepository = \"s3\"")?;
     S3Server::add_to_inventory(stage)?;
     S3Server::create_bucket(stage, "cold")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    wait_for_first_backup(stage)?;
-    Ok(bucket)
+    wait_for_first_backup(stage)
 }
 
 /// Checks that `status` reports failed WAL archiving, and that archiving resumes by itself.

@@ -4,7 +4,7 @@
 
 use super::backup_faults::wait_for_output;
 use super::members::ensure_writes_continued;
-use super::restored::{enable_bucket_backups, query_primary};
+use super::restored::query_primary;
 use crate::bucket::{FAULTY_ENDPOINT, S3Server};
 use crate::command::{Result, ensure, wait_for};
 use crate::fixture::StartState;
@@ -18,8 +18,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     name: "bucket-faults",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::Applied,
-    modifies_hosts: true,
+    start_state: StartState::Bucket,
+    modifies_hosts: false,
     expected: "reported, writes continue, and the bucket catches up",
     run: writes_survive_s3_faults,
 }];
@@ -27,8 +27,6 @@ pub const DRILLS: &[Drill] = &[Drill {
 const PGBACKREST_CONF: &str = "/etc/pgbackrest/pgbackrest.conf";
 
 fn writes_survive_s3_faults(stage: &mut Stage) -> Result<String> {
-    let _bucket = enable_bucket_backups(stage)?;
-
     S3Server::set_frozen(stage, true)?;
     let frozen_gap = measure_failing_archiving(stage);
     S3Server::set_frozen(stage, false)?;
@@ -45,6 +43,7 @@ fn writes_survive_s3_faults(stage: &mut Stage) -> Result<String> {
     let slow_gap = with_s3_setting(stage, &redirect, measure_slow_archiving);
     proxy.terminate()?;
     let slow_gap = slow_gap?;
+    query_primary(stage, "drop table noise")?;
     stage.expect_converged()?;
     stage.record_measurement("write downtime while it hangs", frozen_gap);
     stage.record_measurement("write downtime while it denies access", denied_gap);

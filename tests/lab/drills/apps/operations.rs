@@ -25,7 +25,7 @@ pub(super) fn prepare(stage: &mut Stage) -> Result<S3Server> {
     let server = S3Server::start(stage)?;
     S3Server::create_bucket(stage, "backups")?;
     S3Server::add_to_inventory(stage)?;
-    server.declare_ca(stage)?;
+    S3Server::declare_ca(stage)?;
     set_secret(stage, "alerts", "http://192.168.15.50:9/alerts")?;
     Ok(server)
 }

@@ -17,7 +17,7 @@ const SOURCE_TRACES: &str =
     "select slot_name from pg_replication_slots union select pubname from pg_publication";
 const MAX_PAUSE_SECONDS: f64 = 10.0;
 
-fn set_up(stage: &mut Stage) -> Result {
+pub fn install_with_source(stage: &mut Stage) -> Result {
     let cache = stage.lab.cache.to_string_lossy();
     stage
         .workdir
@@ -40,7 +40,6 @@ fn expect_no_traces(stage: &Stage, primary: &str) -> Result {
 }
 
 pub(super) fn survives_faults(stage: &mut Stage) -> Result<String> {
-    set_up(stage)?;
     refuses_unsuitable_source(stage)?;
     cleans_up_after_interruptions(stage)?;
     dumps_and_restores(stage)?;
@@ -67,7 +66,23 @@ pub(super) fn survives_faults(stage: &mut Stage) -> Result<String> {
     sql(stage, SOURCE, "postgres", REOPEN)?;
     expect_no_traces(stage, new)?;
     stage.lab.control(&["boot", &old])?;
+    remove_imports(stage)?;
     Ok(format!("{} orders, none lost; with a node down, writes paused for {pause:.1} s", before + after))
+}
+
+/// Leaves the cluster with only the empty database of its inventory, and the source with only `shop`.
+fn remove_imports(stage: &mut Stage) -> Result {
+    let primary = stage.cluster()?.wait_healthy(&["node1", "node2"], seconds(120))?;
+    let drop_all = "select format('drop database %I with (force)', datname) from pg_database
+        where not datistemplate and datname <> 'postgres'";
+    sql(stage, &primary, "postgres", &format!("{drop_all} \\gexec\ndrop role \"Read \"\"Only\"\"\""))?;
+    sql(
+        stage,
+        SOURCE,
+        "postgres",
+        &format!("{drop_all} and datname <> 'shop' \\gexec\ndrop role dba, auditor"),
+    )?;
+    stage.expect(0, &["apply", "--auto-approve"]).map(drop)
 }
 
 fn refuses_unsuitable_source(stage: &Stage) -> Result {
@@ -169,7 +184,6 @@ fn refuses_unsafe_cutovers(stage: &mut Stage) -> Result {
 }
 
 pub(super) fn imports_under_load(stage: &mut Stage) -> Result<String> {
-    set_up(stage)?;
     let fill =
         "insert into stock select n, 0, repeat(md5(n::text), 15) from generate_series(20001, 2000000) n;
         select pg_database_size('shop') > 2 ^ 30";

@@ -7,6 +7,7 @@ mod coverage;
 mod in_place;
 mod shop;
 
+pub use self::copy::install_with_source;
 use crate::fixture::StartState;
 use crate::runner::Drill;
 use crate::tier::Tier;
@@ -16,8 +17,8 @@ pub const DRILLS: &[Drill] = &[
         name: "import-faults",
         cases: &[],
         tier: Tier::Full,
-        start_state: StartState::Fresh,
-        modifies_hosts: true,
+        start_state: StartState::Import,
+        modifies_hosts: false,
         expected: "an import names every loss, and leaves no trace if it fails; a cutover works after a failover",
         run: copy::survives_faults,
     },
@@ -25,7 +26,7 @@ pub const DRILLS: &[Drill] = &[
         name: "import-under-load",
         cases: &[],
         tier: Tier::Full,
-        start_state: StartState::Fresh,
+        start_state: StartState::Import,
         modifies_hosts: true,
         expected: "1 GB arrives with equal checksums, no lost write, and a pause of at most 10 s",
         run: copy::imports_under_load,

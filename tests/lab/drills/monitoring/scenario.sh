@@ -52,23 +52,34 @@ expect_messages() {
 
 forget_messages() { cat mail.log >>earlier-mail.log && : >mail.log && : >webhook.log; }
 
+# hold_fault START: waits until the alerts that a fault could cause in turn are due.
+hold_fault() { sleep $(($1 + 260 > EPOCHSECONDS ? $1 + 260 - EPOCHSECONDS : 0)); }
+
+# expect_delay TITLE START LIMIT: requires that both receivers had the alert within LIMIT seconds of START.
+expect_delay() {
+    local delay
+    delay=$(jq -s --arg name "${1%% *}" --argjson start "$2" '
+        map(select(.subject // .body.commonLabels.alertname | contains($name)).time)
+        | if length == 2 then max - $start | round else error("\(length) messages for \($name)") end' mail.log webhook.log)
+    report "$1: $delay s"
+    ((delay <= $3))
+}
+
 # expect_alert TITLE LIMIT FAULT REPAIR [hold]: expects one notification within LIMIT seconds of the fault, and one
-# resolution. With `hold` or in the soak tier, the fault lasts until the alerts that it could cause in turn are due.
+# resolution. With `hold` or in the soak tier, the fault is held.
 expect_alert() {
-    local start delay
+    local start
     within 400 is_quiet
     expect_messages
     start=$(date +%s)
     eval "$3"
     within 300 has_received 1
-    delay=$(jq -s --argjson start "$start" 'map(.time) | max - $start | round' mail.log webhook.log)
-    if [[ ${5:-} ]] || is_soaking; then sleep $((start + 260 > EPOCHSECONDS ? start + 260 - EPOCHSECONDS : 0)); fi
+    expect_delay "$1" "$start" "$2"
+    if [[ ${5:-} ]] || is_soaking; then hold_fault "$start"; fi
     eval "$4"
     within 300 has_received 2
     within 400 is_quiet
     expect_messages "FIRING: $1" "RESOLVED: $1"
-    report "$1: $delay s"
-    ((delay <= $2))
 }
 
 install() {
@@ -77,7 +88,7 @@ install() {
     for name in heartbeat webhook slack pagerduty telegram ntfy; do
         printf 'http://192.168.15.1:8080/%s' "$name" | hacluster secrets set "$name-url"
     done
-    printf 'http://192.168.15.1:8081/' | hacluster secrets set closed-url
+    printf 'http://192.168.15.1:8081/closed' | hacluster secrets set closed-url
     printf 'the-token' | hacluster secrets set token
     apply
     is_converged
@@ -173,21 +184,26 @@ replica_cut_off() {
 
 monitoring_node_killed() { expect_alert 'NodeDown on node2' 90 'lab kill node2' 'lab boot node2'; }
 
-repository_down() {
-    expect_alert 'BackupRepositoryDown on nas' 200 'lab enter nas systemctl stop pgbackrest' 'lab enter nas systemctl start pgbackrest' hold
-}
-
-disk_full() {
-    lab enter node1 sh -c 'mkdir -p /mnt/data && mount -t tmpfs -o size=100m tmpfs /mnt/data'
-    expect_alert 'DiskAlmostFull on node1' 200 'lab enter node1 fallocate -l 86M /mnt/data/big' 'lab enter node1 rm /mnt/data/big'
-}
-
-redis_primary_killed() {
-    local node
-    node=$(query 'redis_instance_info{job="redis", role="master"}' | jq -r .metric.node)
-    expect_alert "RedisDown on $node" 200 \
-        "lab enter $node sh -c 'systemctl kill -s KILL redis-server; systemctl stop redis-server'" \
-        "lab enter $node systemctl start redis-server"
+# These faults are independent, so they share one wait.
+service_faults() {
+    local redis titles title start
+    within 400 is_quiet
+    expect_messages
+    redis=$(query 'redis_instance_info{job="redis", role="master"}' | jq -r .metric.node)
+    titles=('BackupRepositoryDown on nas' 'DiskAlmostFull on node1' "RedisDown on $redis")
+    start=$EPOCHSECONDS
+    lab enter nas systemctl stop pgbackrest
+    lab enter node1 sh -c 'mkdir -p /mnt/data && mount -t tmpfs -o size=100m tmpfs /mnt/data && fallocate -l 86M /mnt/data/big'
+    lab enter "$redis" sh -c 'systemctl kill -s KILL redis-server; systemctl stop redis-server'
+    hold_fault "$start"
+    for title in "${titles[@]}"; do expect_delay "$title" "$start" 200; done
+    expect_only "${titles[@]/#/FIRING: }"
+    lab enter nas systemctl start pgbackrest
+    lab enter node1 rm /mnt/data/big
+    lab enter "$redis" systemctl start redis-server
+    within 400 is_quiet
+    expect_only "${titles[@]/#/RESOLVED: }"
+    lab enter node1 umount /mnt/data
 }
 
 # expect_only TITLE...: waits for these messages, in any order, and fails if another has arrived.
@@ -206,6 +222,7 @@ overlapping_faults() {
     make_primary node1
     within 400 is_quiet
     expect_messages
+    : >earlier-mail.log
     lab enter nas systemctl stop pgbackrest
     lab enter node1 sh -s <"$here/fill-disk.sh"
     hacluster psql -- -qc 'CREATE TABLE IF NOT EXISTS marker ()' -c 'SELECT pg_switch_wal()' >/dev/null
@@ -234,6 +251,7 @@ overlapping_faults() {
     within 400 is_quiet
     expect_messages
     jq -es 'all(.hello == "example.org")' earlier-mail.log >/dev/null
+    lab enter node1 umount /mnt/data
     report "3 faults: 3 notifications, and 3 resolutions after the repairs"
 }
 
@@ -295,8 +313,5 @@ idle() {
     report "no message and $(wc -l <heartbeat.log) heartbeats in $minutes minutes"
 }
 
-touch mail.log webhook.log
-"$here/receivers.py" &
-trap 'kill $!' EXIT
-run_phases "$@"
-printf '%s; ' "${results[@]}"
+run_phases "$@" >&2
+printf '%s\n' "${results[@]}"

@@ -2,8 +2,7 @@
 
 use super::fixture::{BOOT_ID, expect_text};
 use crate::command::{Result, ensure};
-use crate::drills::k3s::{wait_until_serving, write_k3s_inventory};
-use crate::kubernetes;
+use crate::drills::k3s::wait_until_serving;
 use crate::stage::Stage;
 
 const PATCH: &str = "patch --reboot --auto-approve --on";
@@ -11,12 +10,6 @@ const CORDONED_NODES: &str = "kubectl get nodes --field-selector spec.unschedula
 const PODS_ON_NODE1: &str = "kubectl get pods --field-selector spec.nodeName=node1 -o name";
 
 pub(super) fn run(stage: &mut Stage) -> Result<String> {
-    let servers = kubernetes::servers(stage)?;
-    kubernetes::write_playbook(stage, &servers, &["docker.io/library/busybox:1.36"])?;
-    stage.workdir.write("playbooks/web.toml", include_str!("../k3s_web.toml"))?;
-    write_k3s_inventory(stage, &servers[0].version)?;
-    stage.expect(0, &["apply", "--auto-approve"])?;
-    wait_until_serving(stage)?;
     let on_node1 = |stage: &Stage, command: &str| stage.lab.sh("node1", command);
     let (boot_id, pods) = (on_node1(stage, BOOT_ID)?, on_node1(stage, PODS_ON_NODE1)?);
 
@@ -41,7 +34,10 @@ pub(super) fn run(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &["node", "undrain", "node2"])?;
     let cordoned = on_node1(stage, CORDONED_NODES)?;
     ensure!(cordoned.trim() == "node/node2", "cordoned nodes: {cordoned}");
-    Ok(format!("{}: drained and rebooted two nodes", kubernetes::version_label(&servers)))
+    on_node1(stage, "kubectl uncordon node2")?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    wait_until_serving(stage)?;
+    Ok("drained and rebooted two nodes".to_owned())
 }
 
 fn check_drain_and_undrain(stage: &mut Stage) -> Result {

@@ -12,10 +12,10 @@ fn run_phases(stage: &Stage, phases: &str) -> Result {
 }
 
 pub fn every_primary(stage: &mut Stage) -> Result<String> {
-    let bucket = S3Server::start(stage)?;
+    let _bucket = S3Server::start(stage)?;
     S3Server::create_bucket(stage, "cold")?;
     S3Server::add_to_inventory(stage)?;
-    bucket.declare_ca(stage)?;
+    S3Server::declare_ca(stage)?;
     run_phases(stage, "with_backup_host with_bucket with_sftp")?;
     Ok("4 primaries archived to a backup host, a bucket and an SFTP account".to_owned())
 }

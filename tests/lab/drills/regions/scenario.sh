@@ -15,7 +15,7 @@ delayed() { hacluster --file region-delayed.toml "$@"; }
 apply_in() { for region; do HACLUSTER_FILE=region-$region.toml apply; done; }
 is_unchanged() { for region; do prints 0 'No changes' "$region" apply --auto-approve || return; done; }
 is_healthy() { for region; do eventually prints 0 '' "$region" status; done; }
-measured() { printf '%s; ' "$1" >>results; }
+measured() { echo "$1" >>results; }
 
 # query ADDRESS STATEMENT: connects as an application that has resolved the global name to the address.
 query() {
@@ -63,7 +63,7 @@ add_route() {
 ssh_table() { echo '[ssh]' && grep -E '^(user|key|known_hosts) ' cluster.toml; }
 
 install() {
-    rm -f region-* acknowledged results
+    rm -f region-* acknowledged
     write_inventories
     add_route 192.168.15.96/28 "${EU[@]}"
     add_route 192.168.15.128/28 "${US[@]}"
@@ -280,5 +280,6 @@ switch_with_node_down() {
     is_healthy eu us
 }
 
-run_phases "$@"
-cat results 2>/dev/null || :
+: >results
+run_phases "$@" >&2
+cat results

@@ -1,8 +1,9 @@
 //! Installs the year drill's cluster, with its registry and the receiver of its alerts.
 
-use crate::command::{Result, RunningCommand};
+use crate::command::Result;
 use crate::drills::apps::site::{Site, set_secret, trust};
-use crate::lab::{repository_root, seconds};
+use crate::drills::monitoring::start_receivers;
+use crate::lab::seconds;
 use crate::operator_dir::read;
 use crate::private_registry;
 use crate::stage::Stage;
@@ -19,8 +20,7 @@ pub const SITE: Site = Site {
     database: "shop",
 };
 
-/// Returns the running receiver.
-pub fn install(stage: &mut Stage) -> Result<RunningCommand> {
+pub fn install(stage: &mut Stage) -> Result {
     add_packages(stage)?;
     SITE.prepare(stage)?;
     let ca = read(&stage.workdir.path("registry-ca.crt"))?;
@@ -31,12 +31,8 @@ pub fn install(stage: &mut Stage) -> Result<RunningCommand> {
     set_secret(stage, "edge-certificate", &read(&tls.certificate)?)?;
     set_secret(stage, "edge-key", &read(&tls.key)?)?;
     set_secret(stage, "webhook", "http://192.168.15.1:8080/webhook")?;
-    stage.workdir.write("webhook.log", "")?;
-    let script = repository_root().join("tests/lab/drills/monitoring/receivers.py");
-    let command = format!("exec '{}'", script.display());
-    let receiver = stage.workdir.shell(&stage.lab, seconds(3 * 3600), &command)?.start()?;
-    stage.apply()?;
-    Ok(receiver)
+    start_receivers(stage)?;
+    stage.apply().map(drop)
 }
 
 /// Adds the packages to the repository of each running host that lacks them. Each line of the file is one cached set,

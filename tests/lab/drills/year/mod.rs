@@ -19,7 +19,7 @@ use self::model::{Kind, Model};
 use crate::command::{Result, ensure};
 use crate::fixture::StartState;
 use crate::runner::Drill;
-use crate::seed::chosen_seed;
+use crate::seed::{chosen_seed, seed};
 use crate::stage::Stage;
 use crate::tier::Tier;
 
@@ -30,25 +30,32 @@ const SHORT: Drill = Drill {
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "after each step: no row is lost, WAL is archived, the URL responds, the plan is empty, and the alerts equal the faults",
-    run: |stage| run(stage, 0, &short_year()),
+    run: short_year,
 };
 
 pub const DRILLS: &[Drill] = &[
     SHORT,
-    Drill { name: "year-1", tier: Tier::Soak, run: |stage| run(stage, 1, &whole_year()), ..SHORT },
-    Drill { name: "year-2", tier: Tier::Soak, run: |stage| run(stage, 2, &whole_year()), ..SHORT },
-    Drill { name: "year-3", tier: Tier::Soak, run: |stage| run(stage, 3, &whole_year()), ..SHORT },
+    Drill { name: "year-1", tier: Tier::Soak, run: |stage| whole_year(stage, 1), ..SHORT },
+    Drill { name: "year-2", tier: Tier::Soak, run: |stage| whole_year(stage, 2), ..SHORT },
+    Drill { name: "year-3", tier: Tier::Soak, run: |stage| whole_year(stage, 3), ..SHORT },
 ];
 
-/// Returns a release, a delivered alert, a rolling restart and a restore. The full tier adds five more steps.
-fn short_year() -> Vec<Kind> {
-    let always = [Kind::Release, Kind::Kill, Kind::Boot, Kind::Interrupt, Kind::Restore];
-    let others = [Kind::Switchover, Kind::Switchover, Kind::ToggleFeature, Kind::Rotate, Kind::Patch];
-    [&always[..], if Tier::of_run() == Tier::Quick { &[] } else { &others }].concat()
+/// A release, a delivered alert, a rolling restart and a restore.
+const ESSENTIAL: [Kind; 5] = [Kind::Release, Kind::Kill, Kind::Boot, Kind::Interrupt, Kind::Restore];
+/// The steps that the full tier adds. The quick tier ends with one of them, which depends on the commit.
+const ROUTINE: [Kind; 5] =
+    [Kind::Switchover, Kind::Switchover, Kind::ToggleFeature, Kind::Rotate, Kind::Patch];
+
+fn short_year(stage: &mut Stage) -> Result<String> {
+    if Tier::of_run() == Tier::Quick {
+        run(stage, 0, &ESSENTIAL, Some(seed()))
+    } else {
+        run(stage, chosen_seed().unwrap_or(0), &[ESSENTIAL, ROUTINE].concat(), None)
+    }
 }
 
-/// Returns 15 steps, among them every kind.
-fn whole_year() -> Vec<Kind> {
+/// Performs 15 steps, among them every kind.
+fn whole_year(stage: &mut Stage, default_seed: u64) -> Result<String> {
     let counts = [
         (Kind::ToggleFeature, 2),
         (Kind::Switchover, 2),
@@ -63,17 +70,19 @@ fn whole_year() -> Vec<Kind> {
         (Kind::StopRepository, 1),
         (Kind::RepairRepository, 1),
     ];
-    counts.into_iter().flat_map(|(kind, count)| vec![kind; count]).collect()
+    let kinds: Vec<Kind> = counts.into_iter().flat_map(|(kind, count)| vec![kind; count]).collect();
+    run(stage, chosen_seed().unwrap_or(default_seed), &kinds, None)
 }
 
-/// Performs `kinds` in an order, and with arguments, that `HACLUSTER_SEED` or else `default_seed` determines. If
-/// `HACLUSTER_YEAR_STEPS` names a file, performs its steps instead.
-fn run(stage: &mut Stage, default_seed: u64, kinds: &[Kind]) -> Result<String> {
-    let seed = chosen_seed().unwrap_or(default_seed);
+/// Performs `kinds` in an order, and with arguments, that `seed` determines, and then the routine step that `sample_seed`
+/// selects. If `HACLUSTER_YEAR_STEPS` names a file, performs its steps instead.
+fn run(stage: &mut Stage, seed: u64, kinds: &[Kind], mut sample_seed: Option<u64>) -> Result<String> {
     let mut model = Model::new(seed, kinds)?;
+    // This is the value of `HACLUSTER_SEED` that repeats the run.
+    let seed = sample_seed.unwrap_or(seed);
     let mut script = Script::open()?;
     let start = Instant::now();
-    let _receiver = installation::install(stage)?;
+    installation::install(stage)?;
     let took = start.elapsed().as_secs();
     let (mut history, mut failures) = (Vec::new(), Vec::new());
     let mut result = invariants::check(stage, &model);
@@ -92,7 +101,7 @@ fn run(stage: &mut Stage, default_seed: u64, kinds: &[Kind]) -> Result<String> {
         };
         let next = match &mut script {
             Some(script) => script.next_step(&model)?,
-            None => model.draw(&primary),
+            None => model.draw(&primary).or_else(|| model.sample(sample_seed.take()?, &ROUTINE, &primary)),
         };
         let Some(step) = next else { break };
         let title = format!("{}. {step:?}", history.len() + 1);

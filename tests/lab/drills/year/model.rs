@@ -162,6 +162,13 @@ impl Model {
         self.choose_arguments(kind, primary)
     }
 
+    /// Returns a step of one of `kinds` that depends only on `seed`, and not on the earlier draws.
+    pub fn sample(&mut self, seed: u64, kinds: &[Kind], primary: &str) -> Option<Step> {
+        self.random = Xoshiro256PlusPlus::seed_from_u64(seed);
+        self.deck.push(*kinds.choose(&mut self.random)?);
+        self.draw(primary)
+    }
+
     /// With a host down, a change that restarts a member of a quorum is refused by design.
     fn is_possible(&self, kind: Kind) -> bool {
         let is_whole = self.down.is_none();
