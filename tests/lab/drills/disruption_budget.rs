@@ -52,14 +52,19 @@ fn start_rolling_restart(stage: &Stage) -> Result<(RunningCommand, String)> {
     Ok((apply, first.into_iter().find(|host| host != "nas").unwrap_or_else(|| "node1".to_owned())))
 }
 
-/// Freezes K3s instead of stopping it, because Kubernetes can take longer to start than the run waits.
+/// Closes the port at which hacluster probes the API. The server's own components use another address.
+const CLOSE_API: &str = "nft 'table inet drill { chain input { type filter hook input priority -10;
+    ip daddr 127.0.0.1 tcp dport 6443 reject with tcp reset; }; }'";
+
+/// K3s keeps running, because it can take longer to start than the run waits. A frozen server would restart too, after
+/// its controllers have lost their leases.
 fn continues_when_k3s_returns(stage: &mut Stage) -> Result {
     let (apply, host) = start_rolling_restart(stage)?;
-    stage.lab.sh(&host, "systemctl kill --signal=STOP k3s")?;
+    stage.lab.sh(&host, CLOSE_API)?;
     let before = restarted_hosts(stage, 1)?;
     std::thread::sleep(seconds(15));
     let after = restarted_hosts(stage, 1)?;
-    stage.lab.sh(&host, "systemctl kill --signal=CONT k3s")?;
+    stage.lab.sh(&host, "nft delete table inet drill")?;
     apply.wait()?.ok()?;
     ensure!(
         after.len() <= before.len() + 1 && after.len() < 4,
