@@ -74,7 +74,7 @@ const FETCH_BY_SERVICE_NAME: &str =
     "kubectl exec deployment/web -- wget -T 3 -qO- http://web.default.svc.cluster.local";
 
 /// Checks that CoreDNS has running pods on two nodes.
-fn check_dns_pods(stage: &Stage) -> Result {
+pub(super) fn check_dns_pods(stage: &Stage) -> Result {
     let print_nodes = "kubectl -n kube-system get pods -l k8s-app=kube-dns \
         --field-selector status.phase=Running -o jsonpath={..nodeName}";
     wait_for("CoreDNS on two nodes", seconds(60), seconds(2), || {

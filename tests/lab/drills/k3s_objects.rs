@@ -3,6 +3,7 @@
 //! It uses the real K3s if the lab's artifacts include it, and otherwise the stand-in in
 //! `tests/lab/k3s`.
 
+use super::k3s::check_dns_pods;
 use crate::command::{Result, ensure};
 use crate::fixture::StartState;
 use crate::lab::NODES;
@@ -170,7 +171,22 @@ fn check_object_lifecycle(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
+/// Replaces the pods of CoreDNS while the scheduler can spread them only across node1.
+const CROWD_DNS_PODS: &str = "set -e; kubectl label node node2 node3 kubernetes.io/hostname-
+kubectl -n kube-system delete pod -l k8s-app=kube-dns
+kubectl -n kube-system wait --for=condition=Ready pod -l k8s-app=kube-dns
+for node in node2 node3; do kubectl label --overwrite node $node kubernetes.io/hostname=$node; done";
+
+fn check_dns_pods_are_spread_again(stage: &mut Stage) -> Result {
+    stage.lab.sh("node1", CROWD_DNS_PODS)?;
+    let plan = stage.expect(2, &["plan", "--detailed-exitcode"])?;
+    ensure!(plan.stdout.contains("coredns-replicas"), "{}", plan.describe());
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    check_dns_pods(stage)
+}
+
 fn check_objects(stage: &mut Stage) -> Result<String> {
+    check_dns_pods_are_spread_again(stage)?;
     check_object_lifecycle(stage)?;
     stage.expect(0, &["kubeconfig", "--merge", "--context", "own"])?;
     let config = read(&stage.workdir.path("home/.kube/config"))?;

@@ -63,6 +63,14 @@ def start_containerd():
         return subprocess.Popen(command, env=environment, stderr=log, preexec_fn=programs.exit_with_parent)
 
 
+def default_resolv_conf():
+    """On a node without a name server, K3s gives pods a public one. The stand-in gives them the lab's router."""
+    if "nameserver" in Path("/etc/resolv.conf").read_text():
+        return "/etc/resolv.conf"
+    Path(AGENT, "resolv.conf").write_text("nameserver 192.168.15.1\n")
+    return f"{AGENT}/resolv.conf"
+
+
 class Node:
     def __init__(self, config, client):
         self.config, self.client = config, client
@@ -94,7 +102,7 @@ class Node:
             "node-ip": config["node-ip"],
             "protect-kernel-defaults": config.get("protect-kernel-defaults", False),
             "read-only-port": 0,
-            "resolv-conf": config.get("resolv-conf", "/etc/resolv.conf"),
+            "resolv-conf": config.get("resolv-conf") or default_resolv_conf(),
             "tls-cert-file": f"{TLS}/serving-kubelet.crt",
             "tls-private-key-file": f"{TLS}/serving-kubelet.key",
         }
