@@ -120,7 +120,7 @@ impl Backlog {
     fn total(&self, drills: &[Drill], lab_count: usize) -> Duration {
         let shared =
             self.sum(drills, |drill| !drills::runs_alone(drill)) / u32::try_from(lab_count).unwrap_or(1);
-        self.sum(drills, drills::runs_alone) + shared.max(self.sum(drills, drills::has_monitoring))
+        self.sum(drills, drills::runs_alone) + shared.max(self.sum(drills, drills::is_heavy))
     }
 
     /// Prints the drills of `tier` that have failed or not run, and the time that they and the whole tier need.

@@ -74,15 +74,11 @@ impl StartState {
         matches!(self, Self::Bucket | Self::Import | Self::Regions | Self::Monitoring | Self::Kubernetes)
     }
 
-    pub fn has_containers(self) -> bool {
-        matches!(self, Self::FreshWithContainers | Self::Kubernetes)
-    }
-
     pub fn host_os(self) -> HostOs {
         match self {
             Self::Bare => HostOs::BareTrixie,
             Self::Bookworm => HostOs::Bookworm,
-            _ if self.has_containers() && !is_vagrant() => HostOs::TrixieWithContainers,
+            Self::FreshWithContainers | Self::Kubernetes if !is_vagrant() => HostOs::TrixieWithContainers,
             _ => HostOs::Trixie,
         }
     }

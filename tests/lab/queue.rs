@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 
 use crate::command::{Result, ensure};
-use crate::drills::has_monitoring;
+use crate::drills::is_heavy;
 use crate::fixture::StartState;
 use crate::runner::Drill;
 
@@ -17,12 +17,12 @@ impl Queue {
 
     /// Returns the next drill for a lab whose hosts are in `state`, or all phases of a fixture without a snapshot.
     ///
-    /// Only the first lab takes the drills with monitoring, so that no two of them run at the same time. It starts with
+    /// Only the first lab takes the heavy drills, so that no two of them run at the same time. It starts with
     /// them, so that the other labs do not finish early.
     pub fn take(&self, state: Option<StartState>, is_first_lab: bool) -> Option<Vec<Drill>> {
         let mut drills = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let allowed = drills.iter().filter(|drill| is_first_lab || !has_monitoring(drill));
-        let next = *allowed.min_by_key(|drill| (Some(drill.start_state) != state, !has_monitoring(drill)))?;
+        let allowed = drills.iter().filter(|drill| is_first_lab || !is_heavy(drill));
+        let next = *allowed.min_by_key(|drill| (Some(drill.start_state) != state, !is_heavy(drill)))?;
         let has_same_fixture =
             |drill: &Drill| drill.start_state == next.start_state && next.start_state.fixture().is_some();
         if next.start_state.has_phases() {

@@ -139,6 +139,7 @@ mod year;
 mod settings_rollback;
 mod invalid_inventory;
 
+use crate::fixture::StartState;
 use crate::runner::Drill;
 
 /// The recipes of the fixtures.
@@ -156,14 +157,15 @@ pub fn all() -> Vec<Drill> {
     [OTHERS.concat(), faults::drills(), MONITORED.concat()].concat()
 }
 
-/// Returns whether the drill has containers, which time out beside a second lab.
+/// Returns whether the drill installs its own platform with containers, which needs both cores.
 pub fn runs_alone(drill: &Drill) -> bool {
-    drill.start_state.has_containers()
+    drill.start_state == StartState::FreshWithContainers
 }
 
-/// Returns whether the drill installs monitoring. Such a drill mostly waits for alerts, so another kind can run beside it.
-pub fn has_monitoring(drill: &Drill) -> bool {
-    MONITORED.iter().copied().flatten().any(|other| other.name == drill.name)
+/// Returns whether the drill has monitoring or a bare Kubernetes. It tolerates a second lab, unless that is heavy too.
+pub fn is_heavy(drill: &Drill) -> bool {
+    drill.start_state == StartState::Kubernetes
+        || MONITORED.iter().copied().flatten().any(|other| other.name == drill.name)
 }
 
 const MONITORED: &[&[Drill]] =
