@@ -288,8 +288,8 @@ const SEARCH_JOURNAL: &str = "journalctl -q --no-pager ${since:+--since=@$since}
 grep -aFf $d/values $d/journal | sed 's/^/journal: /' | cut -c-300";
 
 /// A script that lists the files that have changed since the Unix time `$since`, contain a secret, and are readable by
-/// all users.
-const SEARCH_READABLE_FILES: &str = "find / /run /tmp -xdev '(' -type d ! -perm -o+x -o -path /srv/repo -o -path /usr/lib -o -path /usr/share ')' \
+/// all users. On a host that runs containers, K3s's directory is a separate mount.
+const SEARCH_READABLE_FILES: &str = "find / /run /tmp /var/lib/rancher/k3s/server -xdev '(' -type d ! -perm -o+x -o -path /srv/repo -o -path /usr/lib -o -path /usr/share ')' \
 -prune -o -type f -perm -o+r -newerct @$since -print0 2>/dev/null | xargs -0r grep -salFf $d/values | sort -u | sed 's/^/a readable file has it: /'";
 
 /// A script that lists the files that contain a secret. It searches world-readable files, files in

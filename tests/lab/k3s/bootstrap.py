@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import json
+import os
 import ssl
 import sys
 import urllib.error
@@ -35,6 +36,7 @@ def store(token):
 def write_token_file(token):
     digest = hashlib.sha256(authority.bootstrap()[authority.CA[0]].encode()).hexdigest()
     with open(f"{etcd.DATA}/token", "w", encoding="utf-8") as file:
+        os.fchmod(file.fileno(), 0o600)
         file.write(f"K10{digest}::server:{token}\n")
 
 
