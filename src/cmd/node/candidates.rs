@@ -1,4 +1,4 @@
-//! Waits until a replica that has just started can be assessed as a candidate for a switchover.
+//! Waits until a replica can be assessed as a candidate for a switchover.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -33,12 +33,18 @@ pub(crate) fn ineligibility_reason(host: &str, view: &View) -> Option<String> {
     assess_candidate(host, view).err()
 }
 
-/// Returns whether the replica on `host`, or any replica, is streaming although etcd does not have its position yet.
-/// A member publishes its position only once per `loop_wait`.
+/// Returns whether the replica on `host`, or any replica, is streaming although etcd may not have its position yet.
+///
+/// A member publishes its position only once per `loop_wait`. Until then its lag is unknown after a start, and up to a
+/// whole segment after a WAL switch. A large lag counts only if no other replica could be chosen.
 pub(crate) fn has_unpublished_lag(host: Option<&str>, view: &View) -> bool {
     let patroni = &view.services.patroni;
+    let is_replaceable = |leader| PatroniGroup.plan_handover(leader, None, view).is_ok();
+    let has_alternative = host.is_none() && patroni.leader_host().is_some_and(is_replaceable);
+    let is_outdated =
+        |row: &PatroniRow| row.lag.is_none_or(|lag| lag > MAX_CANDIDATE_LAG && !has_alternative);
     let rows =
-        patroni.members.iter().filter(|row| row.lag.is_none() && Some(row.name.as_str()) != patroni.leader());
+        patroni.members.iter().filter(|row| is_outdated(row) && Some(row.name.as_str()) != patroni.leader());
     rows.map(|row| patroni.host_of(&row.name))
         .any(|other| host.is_none_or(|host| host == other) && patroni.is_healthy(other))
 }

@@ -187,5 +187,7 @@ mod tests {
         );
         view.services.patroni.members[0].lag = Some(0);
         assert!(!has_unpublished_lag(None, &view));
+        view.services.patroni.members[0].lag = Some(16 << 20);
+        assert!(has_unpublished_lag(None, &view) && has_unpublished_lag(Some("n1"), &view));
     }
 }

@@ -36,6 +36,14 @@ async fn leader_without_a_streaming_replica_is_not_disrupted() {
 }
 
 #[tokio::test]
+async fn a_change_that_does_not_interrupt_the_leader_needs_no_successor() {
+    let members = FakePatroni::start();
+    members.state().lag = 16 << 20;
+    assert_eq!(failed(&run(&members, "", "rolling = true").await), []);
+    assert_eq!(members.state().leader, 0);
+}
+
+#[tokio::test]
 async fn disruptive_step_waits_for_a_replica_to_resume_streaming() {
     let members = FakePatroni::start();
     members.state().not_streaming[1] = true;

@@ -28,6 +28,8 @@ pub(super) struct FakePatroniState {
     pub catch_up_polls: u64,
     /// Whether each member is running without streaming from the leader.
     pub not_streaming: [bool; 2],
+    /// The published lag of the replica, in bytes.
+    pub lag: u64,
     /// All requests other than `GET`, such as `n1 POST /restart`.
     pub requests: Vec<String>,
     urls: [String; 2],
@@ -51,6 +53,7 @@ impl FakePatroni {
             starting_polls,
             catch_up_polls: 0,
             not_streaming,
+            lag: 0,
             requests: Vec::new(),
             urls,
         };
@@ -190,7 +193,7 @@ impl FakePatroniState {
             };
             json!({
                 "name": HOSTS[at], "role": role, "state": state, "api_url": format!("{}/patroni", self.urls[at]),
-                "host": "127.0.0.1", "port": 5432, "timeline": 1, "lag": 0,
+                "host": "127.0.0.1", "port": 5432, "timeline": 1, "lag": self.lag,
             })
         };
         json!({ "members": [row(0), row(1)], "scope": "tiny" })

@@ -350,14 +350,11 @@ impl Worker<'_> {
     /// took place.
     async fn hand_over_leadership(&self, group: GroupId, index: usize, host: &str) -> Result<bool, String> {
         let member = self.planner.resources[index].item.as_deref();
-        let interrupts = self.assessment(index).is_some_and(|a| self.interrupts_member(index, &a));
-        let Some(handover) = group
-            .plan_handover(host, member, &self.view())
-            .map_err(|why| why.message)?
-            .filter(|_| interrupts)
-        else {
+        if !self.assessment(index).is_some_and(|a| self.interrupts_member(index, &a)) {
             return Ok(false);
-        };
+        }
+        let planned = group.plan_handover(host, member, &self.view()).map_err(|why| why.message)?;
+        let Some(handover) = planned else { return Ok(false) };
         let script = self.hand_over_script(index, host, &handover)?;
         let Handover { operation: word, from, to, .. } = &handover;
         let id = format!("cluster/{word}:{from} to {to}");
