@@ -168,7 +168,12 @@ rolling_apply() {
     expect_messages
 }
 
-make_primary() { has "patroni_primary{node=\"$1\"} == 1" || hacluster switchover "$1" --auto-approve; }
+# A switchover counts as a failover if the former primary fails before Prometheus has seen it as a replica.
+make_primary() {
+    ! has "patroni_primary{node=\"$1\"} == 1" || return 0
+    hacluster switchover "$1" --auto-approve
+    within 90 has "last_over_time(hacluster:switchover{primary=\"$1\"}[1m])"
+}
 
 primary_killed() {
     make_primary node1
