@@ -27,6 +27,7 @@ mod host;
 mod host_tools;
 pub(crate) mod hostile;
 mod certificates;
+mod checks;
 mod normalize;
 mod lint;
 mod download;

@@ -42,6 +42,8 @@ fn the_command_in_a_problem_names_the_selected_inventory() {
     let error = project.run(&["--file", "my staging.toml", "validate"]).err;
     let error = error.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(error.contains("`hacluster --file 'my staging.toml' secrets set"), "{error}");
+    let json = project.run(&["--json", "--file", "my staging.toml", "validate"]).out;
+    assert!(json.contains("`hacluster --file 'my staging.toml' secrets set"), "{json}");
 }
 
 #[test]
@@ -93,7 +95,7 @@ fn errors_name_the_file_and_line_that_sets_the_value() {
         ╰────
       help: the playbooks install these packages: ca-certificates, chrony, curl, etcd-client,
             etcd-server, iproute2, keepalived, openssl, patroni, postgresql-17,
-            postgresql-17-timescaledb, postgresql-client-17, procps, python3-etcd
+            postgresql-17-timescaledb, postgresql-client-17, procps, python3, python3-etcd
 
     error: 1 problem
     "#);

@@ -45,6 +45,8 @@ fn component_graph_renders_in_every_format() {
         "postgres timescaledb",
         "base leader-placement",
         "pki leader-placement",
+        "base node-checker",
+        "pki node-checker",
         "base replica-wakeup",
         "pki replica-wakeup",
     ];
@@ -52,7 +54,7 @@ fn component_graph_renders_in_every_format() {
     let mermaid = render("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 nodes, "), "{mermaid}");
     let svg = render("svg");
-    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (10, 13), "{svg}");
+    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (11, 15), "{svg}");
 }
 
 #[test]

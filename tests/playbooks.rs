@@ -246,7 +246,12 @@ fn included_templates(text: &str) -> impl Iterator<Item = &str> {
 #[test]
 fn every_template_is_used() {
     // Users' copies of a released playbook still refer to the retired templates listed here.
-    let retired = ["backup/restore.sh.j2", "backup/restore-timescaledb.sh.j2", "patroni/nodelay.py.j2"];
+    let retired = [
+        "backup/restore.sh.j2",
+        "backup/restore-timescaledb.sh.j2",
+        "patroni/nodelay.py.j2",
+        "patroni/wake_replica.timer.j2",
+    ];
     let (cluster, playbooks) = (Cluster::lab(), hacluster::base::builtin::playbooks());
     let steps = cluster.playbooks.iter().flat_map(Playbook::steps);
     let used: BTreeSet<&str> = steps

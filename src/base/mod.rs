@@ -7,6 +7,7 @@ pub mod replace;
 pub mod shared;
 pub mod shell;
 pub mod sql;
+pub mod url;
 pub mod escape;
 pub mod wildcard;
 pub mod duration;

@@ -10,7 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::task::JoinSet;
 
 use super::event::{Event, EventSink};
-use crate::facts::{Facts, Needs, parse_facts, probe_body, probe_program};
+use crate::facts::{Facts, Needs, parse_facts, probe_program};
 use crate::plan::{Unreachable, UnreachableKind};
 use crate::transport::{Connection, Dialer, ProbeScript, Prober, SshTarget, TransportError, WriteProtection};
 
@@ -127,8 +127,7 @@ pub fn classify_unreachable(error: &TransportError) -> Unreachable {
 
 async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
     let nonce = format!("hac-{}", HEXLOWER.encode(&rand::random::<[u8; 8]>()));
-    let script = || ProbeScript::read_only(probe_body(needs, &nonce));
-    let text = probe_program(needs, &nonce).map_or_else(script, ProbeScript::read_only_perl);
+    let text = ProbeScript::read_only_perl(probe_program(needs, &nonce));
     let answer = prober.probe(&text, PROBE_TIMEOUT).await.map_err(|e| classify_unreachable(&e))?;
     let mut facts = parse_facts(&answer.output.stdout_text(), needs, &nonce).map_err(|error| {
         let stderr = answer.output.redacted_error_text();
@@ -138,6 +137,9 @@ async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
         Unreachable { kind: UnreachableKind::Unreadable, why: format!("{error} ({last})") }
     })?;
     facts.is_protected = answer.protection == WriteProtection::ReadOnly;
+    if !facts.is_protected {
+        facts.checks.retain(|check, _| !needs.protected_checks.contains(check));
+    }
     Ok(facts)
 }
 

@@ -94,13 +94,14 @@ sub paths {
 
 # A line for each file: device, inode, size, mtime and ctime; then its name.
 sub stamps {
+    our $follows_links;
     my $fstatat = call_number(x86_64 => 262, aarch64 => 79) or do {
-        open my $stamps, '-|', 'stat', '-c', '%d:%i:%s:%.9Y:%.9Z %n', '--', @_;
+        open my $stamps, '-|', 'stat', $follows_links ? '-Lc' : '-c', '%d:%i:%s:%.9Y:%.9Z %n', '--', @_;
         return <$stamps>;
     };
     # fstatat(2), AT_FDCWD, AT_SYMLINK_NOFOLLOW. Perl's own lstat has whole seconds.
     my $answer = "\0" x 144;
-    return map { syscall($fstatat, -100, $_, $answer, 0x100) ? ()
+    return map { syscall($fstatat, -100, $_, $answer, $follows_links ? 0 : 0x100) ? ()
         : sprintf "%u:%u:%d:%d.%09d:%d.%09d %s\n", unpack('Q2 @48 q @88 q4', $answer), $_ } @_;
 }
 

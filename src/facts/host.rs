@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::commands::SECTION_SECONDS;
 use super::needs::Needs;
+use super::task::{SECTION_SECONDS, perl_literal};
 use crate::facts::reading::NOT_FOUND_STATUS;
 
 /// The directory in which hacluster keeps its state on a host.
@@ -17,8 +17,12 @@ pub const LEDGER_KEY_FILE: &str = "ledger.key";
 /// configuration, and is not read in full.
 pub const MAX_DISPLAY_BYTES: usize = 1 << 20;
 
-/// Returns the text of the Perl program that probes a host.
-pub(super) fn build_program(needs: &Needs, nonce: &str) -> String {
+/// The Perl program that reads the basic facts. It must follow its [`settings`].
+pub(super) const PROGRAM: &str =
+    concat!(include_str!("identity.pl"), include_str!("hardware.pl"), include_str!("host.pl"));
+
+/// Returns the variables that tell the program what to read.
+pub(super) fn settings(needs: &Needs, nonce: &str) -> String {
     let lists = [
         ("packages", &needs.packages),
         ("units", &needs.units),
@@ -41,12 +45,5 @@ pub(super) fn build_program(needs: &Needs, nonce: &str) -> String {
         let items: Vec<String> = items.iter().map(|item| perl_literal(item)).collect();
         let _ = writeln!(text, "$asked{{{name}}} = [{}];", items.join(","));
     }
-    text + include_str!("identity.pl") + include_str!("hardware.pl") + include_str!("host.pl")
-}
-
-/// Quotes `text` as a Perl string expression. Newlines are escaped because Perl drops a carriage
-/// return that precedes a literal newline.
-fn perl_literal(text: &str) -> String {
-    let quoted = text.replace('\\', r"\\").replace('\'', r"\'");
-    format!("'{}'", quoted.replace('\n', r#"'."\n".'"#))
+    text
 }

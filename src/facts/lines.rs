@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use data_encoding::HEXLOWER;
+use sha2::{Digest as _, Sha256};
+
 use super::holder::{LockHolder, RunningBatch};
 use super::identity::HostIdentity;
 use super::rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};
@@ -88,6 +91,11 @@ pub(super) fn parse_hash_row(line: &str) -> Option<(String, String)> {
     let (hash, path) = line.split_once("  ")?;
     let path = if escaped { unescape(path) } else { path.to_owned() };
     (hash.len() == 64).then(|| (path, hash.to_owned()))
+}
+
+/// Returns the SHA-256 of a public key that is given as DER in hex.
+pub(super) fn hash_public_key(hex: &str) -> Option<String> {
+    Some(HEXLOWER.encode(&Sha256::digest(HEXLOWER.decode(hex.as_bytes()).ok()?)))
 }
 
 fn unescape(text: &str) -> String {

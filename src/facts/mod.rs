@@ -1,7 +1,7 @@
 //! Probes the state of a host and parses it into typed facts.
 //!
-//! Resources list the facts that they depend on in [`Needs`]. [`probe_body`] or [`probe_program`]
-//! turns that list into a single read-only script, and [`parse_facts`] turns the script's output
+//! Resources list the facts that they depend on in [`Needs`]. [`probe_program`]
+//! turns that list into a single read-only program, and [`parse_facts`] turns its output
 //! into [`Facts`]. A [`View`] combines the facts of all hosts into the state of the cluster.
 //!
 //! The output is divided into sections whose markers contain a nonce, so that file contents cannot
@@ -20,7 +20,8 @@ mod needs;
 mod ownership;
 mod parse;
 mod probe;
-mod commands;
+mod check;
+pub mod task;
 mod rows;
 mod view;
 pub mod reading;
@@ -31,6 +32,7 @@ use std::collections::BTreeMap;
 
 use arcstr::ArcStr;
 
+pub use check::Check;
 pub use hardware::{Hardware, Volume};
 pub use holder::{LockHolder, RunningBatch};
 pub use host::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE, MAX_DISPLAY_BYTES};
@@ -68,6 +70,8 @@ pub struct Facts {
     pub checks: BTreeMap<String, Fact<i32>>,
     /// The output of each service query, keyed by its command.
     pub query_outputs: BTreeMap<String, Fact<String>>,
+    /// The exit status of each service query that has ended, keyed by its command.
+    pub query_statuses: BTreeMap<String, i32>,
     /// The latest change under each file or directory: its Unix time by the host's clock, and the
     /// path that changed.
     pub change_times: BTreeMap<String, Fact<(u64, String)>>,
@@ -102,6 +106,10 @@ impl Facts {
         }
     }
 
+    pub(crate) fn has_query_timed_out(&self, query: &str) -> bool {
+        self.query_statuses.get(query).is_some_and(|status| reading::TIMED_OUT.contains(status))
+    }
+
     /// Updates these facts from a newer probe. Facts that the newer probe did not request are kept.
     pub fn merge(&mut self, newer: Self) {
         self.identity = newer.identity;
@@ -114,6 +122,8 @@ impl Facts {
         self.groups.extend(newer.groups);
         self.sysctls.extend(newer.sysctls);
         self.checks.extend(newer.checks);
+        self.query_statuses.retain(|query, _| !newer.query_outputs.contains_key(query));
+        self.query_statuses.extend(newer.query_statuses);
         self.query_outputs.extend(newer.query_outputs);
         self.change_times.extend(newer.change_times);
         self.public_keys.extend(newer.public_keys);

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::check::Check;
 use super::lan::LanNeeds;
+use super::task::Task;
 use crate::base::shared::Shared;
 use crate::facts::services::probes::ServiceNeeds;
 use crate::secrets::secret::Secret;
@@ -21,8 +23,12 @@ pub struct Needs {
     pub users: BTreeSet<String>,
     pub groups: BTreeSet<String>,
     pub sysctls: BTreeSet<String>,
-    /// The guards (read-only checks from playbooks) to run with `sh -c`.
+    /// The read-only checks to run, as shell commands.
     pub checks: BTreeSet<String>,
+    /// The checks that the probe evaluates without their shell command, keyed by that command.
+    pub declared_checks: BTreeMap<String, Check>,
+    /// The checks that are skipped on a host whose probe could write.
+    pub protected_checks: BTreeSet<String>,
     /// The guards (read-only checks from playbooks) to run in the sandbox. The value is true if a
     /// failure is conclusive, and false if the guard may have failed because of the sandbox.
     pub confined: BTreeMap<String, bool>,
@@ -30,6 +36,8 @@ pub struct Needs {
     pub queries: BTreeSet<String>,
     /// The standard input of each query that has one, keyed by its command.
     pub query_inputs: BTreeMap<String, Secret>,
+    /// The tasks that replace the shell commands of some queries.
+    pub query_tasks: BTreeMap<String, Task>,
     /// The files and directories whose time of last change is needed.
     pub change_times: BTreeSet<String>,
     /// The private key files whose public key is needed.
@@ -63,6 +71,49 @@ impl Needs {
     pub fn add_file(&mut self, path: &str) {
         self.add_path(path);
         self.hashes.insert(path.to_owned());
+    }
+
+    pub fn add_check(&mut self, check: &Check) {
+        match check.sql() {
+            Some(query) => self.services.add_sql(query),
+            None => drop(self.checks.insert(check.to_string())),
+        }
+        if check.is_declared() {
+            self.declared_checks.insert(check.to_string(), check.clone());
+        }
+    }
+
+    pub fn clear_checks(&mut self) {
+        self.checks.clear();
+        for query in std::mem::take(&mut self.declared_checks).values().filter_map(Check::sql) {
+            self.services.sql.remove(query);
+        }
+    }
+
+    /// Adds a query whose output is empty if `check` succeeds. Its key is [`Check::or_command`].
+    pub(crate) fn add_query_unless(&mut self, check: &Check, command: &str) {
+        self.queries.insert(check.or_command(command));
+        self.query_tasks.insert(check.or_command(command), check.task().or(&Task::shell(command)));
+    }
+
+    /// Adds a query that runs a Perl program in the probe's own interpreter. Its key is the program.
+    pub(crate) fn add_perl_query(&mut self, program: &'static str, arguments: &[String]) {
+        let words = std::iter::once(program).chain(arguments.iter().map(String::as_str));
+        self.queries.insert(program.to_owned());
+        self.query_tasks.insert(program.to_owned(), Task::call("evaluate", words));
+    }
+
+    pub(super) fn check_task(&self, command: &str) -> Task {
+        let task = self
+            .declared_checks
+            .get(command)
+            .map_or_else(|| Task::shell(command).without_output(), Check::task);
+        if self.protected_checks.contains(command) { task.only_if_read_only() } else { task }
+    }
+
+    pub(super) fn query_task(&self, command: &str) -> Task {
+        let task = self.query_tasks.get(command).cloned().unwrap_or_else(|| Task::shell(command));
+        self.query_inputs.get(command).map(|text| task.with_input(text.expose())).unwrap_or(task)
     }
 
     /// Adds a query that reads `text` on standard input, so that the text appears in no process's

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::commands::SECTION_SECONDS;
+use super::task::SECTION_SECONDS;
 use crate::base::shell::words;
 
 const SIMULATE_REMOVALS: &str = include_str!("removals.sh");
@@ -55,9 +55,9 @@ mod tests {
         assert_eq!(simulate("exec sleep 60"), (String::new(), 124));
     }
 
-    /// This test uses the real dpkg, apt and find of the test machine.
+    /// This test uses the real dpkg and apt of the test machine.
     #[test]
-    fn commands_report_conffiles_removals_and_change_times() {
+    fn commands_report_conffiles_and_removals() {
         let stdout_of = |text: String| {
             let out = Command::new("sh").args(["-c", &text]).output().unwrap();
             String::from_utf8(out.stdout).unwrap()
@@ -76,7 +76,5 @@ mod tests {
             removed.strip_prefix("jq=").unwrap().split_whitespace().any(|name| name == "jq"),
             "{removed}"
         );
-        let times = crate::facts::commands::change_times_command(&[dir.path().display().to_string()].into());
-        assert!(stdout_of(times).lines().any(|line| line.ends_with(ours)));
     }
 }

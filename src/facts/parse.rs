@@ -73,22 +73,32 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
         ..Facts::default()
     };
     facts.contents = parse_items(&needs.contents, get("contents"), nonce, |text| Some(text.to_owned()));
-    let first_column = |text: &str| text.split_whitespace().next().map(str::to_owned);
-    facts.public_keys = parse_items(&needs.public_keys, get("public_keys"), nonce, first_column);
+    facts.public_keys = parse_items(&needs.public_keys, get("public_keys"), nonce, lines::hash_public_key);
     facts.entries = parse_items(&needs.entries, get("entries"), nonce, |text| Some(text.to_owned()));
     facts.removals = parse_lookup_section(&needs.removals, get("removals"), lines::parse_removal_row);
     facts.package_defaults =
         parse_lookup_section(&needs.package_defaults, get("shipped"), lines::parse_package_default_row);
     facts.query_outputs = parse_items(&needs.queries, get("asks"), nonce, |text| Some(text.to_owned()));
+    let queries = split_items(&needs.queries, get("asks"), nonce);
+    facts.query_statuses = queries.filter_map(|(query, item)| Some((query, item?.0))).collect();
     let changed = |line: &str| lines::parse_change_time_row(line, &needs.change_times);
     facts.change_times = parse_lookup_section(&needs.change_times, get("changed"), changed);
     facts.checks = parse_checks(&needs.checks, get("checks"), nonce);
     facts.checks.extend(parse_confined_checks(&needs.confined, get("confined"), nonce));
     facts.services =
         needs.services.parse_facts(|name| get(name).map(|section| (section.body, section.status)));
+    add_query_checks(needs, &mut facts);
     let scan = || get("lan").map_or_else(unanswered_fact, |s| lan::parse_scan(s.body, s.status));
     facts.lan = needs.lan.as_ref().map(|_| scan());
     Ok(facts)
+}
+
+/// Adds the results of the checks that ran in a database session.
+fn add_query_checks(needs: &Needs, facts: &mut Facts) {
+    for (command, check) in &needs.declared_checks {
+        let result = check.sql().and_then(|query| facts.services.sql.get(query));
+        facts.checks.extend(result.map(|result| (command.clone(), Fact::Present(result.check_status()))));
+    }
 }
 
 /// Splits the output into sections by name. A section whose end marker is truncated, even within
@@ -213,7 +223,9 @@ fn parse_items(
         None => unanswered_fact(),
         Some((NOT_FOUND_STATUS, _)) => Fact::Absent,
         Some((0, text)) => read(text).map_or(Fact::Absent, Fact::Present),
-        Some((status, _)) if TIMED_OUT.contains(&status) => Fact::timed_out(key),
+        Some((status, _)) if TIMED_OUT.contains(&status) => {
+            Fact::Unreadable(format!("reading {key} timed out"))
+        }
         Some((status, _)) => Fact::Unreadable(format!("reading {key} failed with status {status}")),
     };
     split_items(keys, section, nonce).map(|(key, item)| (key.clone(), fact(&key, item))).collect()
@@ -248,7 +260,7 @@ fn parse_confined_checks(
     split_items(&keys, section, nonce).map(|(key, item)| (key.clone(), fact(&key, item))).collect()
 }
 
-const CANNOT_CONFINE: &str = "this node cannot run the step's guard (its read-only check) in a sandbox (requires unshare, setpriv and \
-     lsns); pass --trust-guards to run it without the sandbox";
+const CANNOT_CONFINE: &str = "this node cannot run the step's guard (its read-only check) in a sandbox (requires namespaces and \
+     setpriv); pass --trust-guards to run it without the sandbox";
 const MAY_NEED_MORE: &str = "the step's guard (its read-only check) failed in the sandbox, where it cannot reach any service; pass \
      --trust-guards if the guard needs a service, or set `sandboxed = true` in the step if it does not";

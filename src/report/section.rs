@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::ui::OutputStyle;
-use crate::facts::{Fact, Facts, Health, ObservedHealth, View};
+use crate::facts::{Facts, Health, ObservedHealth, View};
 use crate::inventory::{Host, Inventory, VirtualRouter};
 
 /// The cluster state from which a component builds its section.
@@ -29,8 +29,8 @@ impl<'a> StatusContext<'a> {
 
     /// Returns the hosts on which `query` timed out.
     pub fn hosts_with_timeout(&self, query: &str) -> Vec<&'a str> {
-        let has_timed_out = |facts: &Facts| facts.query_outputs.get(query).is_some_and(Fact::has_timed_out);
-        self.facts.iter().filter(|(_, facts)| has_timed_out(facts)).map(|(host, _)| host.as_str()).collect()
+        let slow = self.facts.iter().filter(|(_, facts)| facts.has_query_timed_out(query));
+        slow.map(|(host, _)| host.as_str()).collect()
     }
 
     /// Returns whether any host with `role` is unreachable.

@@ -2,7 +2,7 @@
 //!
 //! The namespace guards against mistakes, not attacks: root could still remount a file system,
 //! write to a block device, or make changes through systemd's socket. Untrusted guards run in a
-//! stricter sandbox (`facts/confine.sh`).
+//! stricter sandbox (`facts/probe/confine.pl`).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,11 +7,9 @@ fenced region has one that leads nowhere, so it is read-only and Patroni cannot 
 A standby region stores the highest epoch of the others in `promotion.highest_seen_epoch`.
 """
 
-# {% include "python/embed_hacluster_node.j2" %}
+# {% include "python/embed_hacluster_clients.j2" %}
 
-import base64
 import contextlib
-import http.client
 import json
 import signal
 import subprocess
@@ -21,7 +19,8 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from hacluster_node import Failure, Json, attempts, execute, exit_on, http_request, mutual_tls, read_object
+from hacluster_clients import psql_command, request_patroni
+from hacluster_node import Failure, Json, attempts, execute, exit_on, mutual_tls, read_object
 
 TLS = "/etc/patroni/tls"
 LOCAL = "127.0.0.1"
@@ -34,7 +33,7 @@ PEER_SECONDS = 2
 CHANGE_SECONDS = 240
 
 
-ERRORS = (Failure, OSError, ValueError, http.client.HTTPException, subprocess.SubprocessError)
+ERRORS = (Failure, OSError, ValueError, subprocess.SubprocessError)
 
 
 def epoch(config: Json) -> int:
@@ -75,12 +74,7 @@ class Region:
     def request(self, path: str, address: str = LOCAL, patch: Json | None = None) -> Json:
         timeout = 10 if address == LOCAL else PEER_SECONDS
         url = f"https://{address}:{self.settings['rest_port']}{path}"
-        login = base64.b64encode(f"patroni:{self.settings['password']}".encode()).decode()
-        method, headers = ("GET", {}) if patch is None else ("PATCH", {"Authorization": f"Basic {login}"})
-        with http_request(method, url, timeout, self.tls, patch, headers) as response:
-            if response.status != http.HTTPStatus.OK:
-                raise Failure(f"Patroni on {address} returned HTTP {response.status} for {path}")
-            return dict(json.load(response))
+        return request_patroni(url, self.tls, timeout, patch, self.settings["password"])
 
     def configure(self, **patch: object) -> None:
         wait_until(lambda: self.request("/config", patch=patch), "cannot change Patroni's configuration", 20)
@@ -94,7 +88,7 @@ class Region:
         return result.stdout.strip()
 
     def query(self, statement: str) -> str:
-        return self.run("psql", "-AtXqw", "-p", str(self.settings["port"]), "-c", statement)
+        return self.run(*psql_command("psql", self.settings["port"]), "-c", statement)
 
     def other_configs(self) -> list[tuple[str, Json]]:
         """Returns the address and dynamic configuration of each responding member of the other regions."""

@@ -8,12 +8,13 @@ At most one server continues alone. Every write needs both members, and the lock
 it is taken in another, so the two members never both name their own server as the holder.
 """
 
-# {% include "python/embed_hacluster_node.j2" %}
+# {% include "python/embed_hacluster_clients.j2" %}
 
 import argparse
 import fcntl
 import json
 import os
+import ssl
 import subprocess
 import time
 from collections.abc import Iterator
@@ -23,6 +24,7 @@ from dataclasses import dataclass, fields
 from http.client import HTTPException
 from pathlib import Path
 
+from hacluster_clients import etcdctl, request_patroni
 from hacluster_node import Json, execute, http_request, mutual_tls
 
 PKI = "/etc/hacluster/pki"
@@ -70,14 +72,14 @@ def run(*command: str) -> str:
     return result.stdout.strip()
 
 
-def etcdctl(url: str, *arguments: str) -> str:
-    return run("/usr/local/sbin/etcdctl", f"--endpoints={url}", "--command-timeout=3s", *arguments)
+def load_tls() -> ssl.SSLContext:
+    """Each request calls this, because the certificates can be renewed at any time."""
+    return mutual_tls(f"{PKI}/ca.crt", f"{PKI}/etcd.crt", f"{PKI}/etcd.key", needs_root=True)
 
 
 def fetch(url: str) -> tuple[int, bytes] | None:
     """Returns the status and body of the response, or None if there is no response."""
-    # The certificates are loaded for each request, because they can be renewed at any time.
-    tls = mutual_tls(f"{PKI}/ca.crt", f"{PKI}/etcd.crt", f"{PKI}/etcd.key", needs_root=True)
+    tls = load_tls()
     with suppress(OSError, HTTPException), http_request("GET", url, REQUEST_SECONDS, tls) as response:
         return response.status, response.read()
     return None
@@ -89,8 +91,10 @@ def has_quorum(client_url: str) -> bool:
 
 
 def patroni_status(url: str) -> Json:
-    response = fetch(f"{url}/patroni")
-    return dict(json.loads(response[1])) if response and response[0] == 200 else {}
+    tls = load_tls()
+    with suppress(OSError):
+        return request_patroni(f"{url}/patroni", tls, REQUEST_SECONDS)
+    return {}
 
 
 def list_members(peer_url: str) -> list[Member]:

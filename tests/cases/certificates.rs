@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use hacluster::secrets::pki::{CertificateAuthority, LeafSpec, parse_certificate};
+use hacluster::secrets::pki::{CertificateAuthority, LeafSpec};
 use serde::Deserialize;
 use toml::{Table, Value};
 
@@ -41,10 +41,10 @@ pub(super) fn add_certificates(certificates: &BTreeMap<String, LeafFixture>, fac
         };
         let ca = if leaf.foreign { &FOREIGN_CA } else { &CLUSTER_CA };
         let (pem, _) = ca.issue(&spec, NOW).unwrap();
-        let hash = if leaf.wrong_key { "0".repeat(64) } else { parse_certificate(&pem).unwrap().public_key };
-        for (section, key, text) in
-            [("contents", path, pem), ("public_keys", &leaf.key, format!("{hash}  -"))]
-        {
+        let (_, block) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).unwrap();
+        let own_key = data_encoding::HEXLOWER.encode(block.parse_x509().unwrap().public_key().raw);
+        let public_key = if leaf.wrong_key { "00".to_owned() } else { own_key };
+        for (section, key, text) in [("contents", path, pem), ("public_keys", &leaf.key, public_key)] {
             let items = facts.entry(section).or_insert_with(|| Value::Table(Table::new()));
             if let Some(items) = items.as_table_mut() {
                 items.entry(key.as_str()).or_insert(Value::from(text));

@@ -172,7 +172,7 @@ fn two_postgres_servers_on_one_host_have_separate_facts() {
         needs.services.postgres(&server(port)).databases.insert("shop".to_owned());
     }
     let text = probe_body(&needs, probe_response::NONCE);
-    assert!(text.contains("/bin/psql -X") && text.contains("-p 5432") && text.contains("-p 5433"), "{text}");
+    assert!(text.contains(".s.PGSQL.5432") && text.contains(".s.PGSQL.5433"), "{text}");
     let leads = "{\"server\": \"leads\"}";
     let shop = "{\"database\": \"shop\", \"owner\": \"app\", \"connection_limit\": -1}";
     let over = "{\"over\": true}";

@@ -65,8 +65,6 @@ fn disk_facts_match_stat() {
     }
 }
 
-/// A timeout must be detected even in the first command of a pipeline, although a pipeline returns the exit
-/// status of its last command.
 #[test]
 fn a_program_that_times_out_makes_its_fact_unreadable() {
     let paths = BTreeSet::from(["/etc/passwd".to_owned()]);
@@ -75,8 +73,10 @@ fn a_program_that_times_out_makes_its_fact_unreadable() {
     assert!(facts.change_times["/etc/passwd"].present().is_some());
     assert!(facts.public_keys["/etc/passwd"].present().is_some());
     let hangs = "perl -esleep+9 --";
-    let facts =
-        run_patched_probe(&needs, &[("-k 1 10", "-k 1 0.2"), ("find -H", hangs), ("openssl pkey", hangs)]);
+    let facts = run_patched_probe(
+        &needs,
+        &[(", 10, ", ", 1, "), ("my %before", "sleep 9; my %before"), ("openssl pkey", hangs)],
+    );
     assert!(matches!(facts.change_times["/etc/passwd"], Fact::Unreadable(_)), "{:?}", facts.change_times);
     assert!(matches!(facts.public_keys["/etc/passwd"], Fact::Unreadable(_)), "{:?}", facts.public_keys);
 }

@@ -29,7 +29,7 @@ pub(crate) fn complete_response() -> String {
         groups = { text = "one:x:1:", status = 2 }
         sysctls = { text = "vm.one=1", status = 1 }
         contents = { "/etc/a b" = "text" }
-        public_keys = { "/etc/a b" = "00  -" }
+        public_keys = { "/etc/a b" = "00" }
         checks = { "test -e '/etc/a b'" = 0, "test -e '/etc/it's'" = 1, 'test -e ''/etc/x\x2dy''' = 124 }
         "etcd:one" = "data"
         "etcd:two" = ""

@@ -19,7 +19,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
 }
 
-const RELEASES: [&str; 3] = ["112e3be", "d008000", "9009f3a2"];
+const RELEASES: [&str; 4] = ["112e3be", "d008000", "9009f3a2", "c5a994d0"];
 
 /// Returns the text of each playbook and template of a release by its path, from the git history.
 fn files(release: &str) -> BTreeMap<String, String> {
@@ -59,6 +59,41 @@ fn copies_keep_working() {
             assert_eq!(ended.code, 0, "{release} {prefix}: {}", ended.err);
         }
     }
+}
+
+/// Returns the shell commands of a playbook that `drift-check` runs outside the sandbox.
+fn service_checks(playbook: &str) -> Vec<String> {
+    let (playbook, mut checks): (serde_json::Value, _) = (toml::from_str(playbook).unwrap(), Vec::new());
+    for step in playbook["step"].as_array().into_iter().flatten() {
+        let guards = [("command", "unless"), ("assert", "check"), ("wait", "run")].into_iter();
+        checks.extend(
+            guards.filter(|(kind, _)| step[kind]["sandboxed"] == false).map(|(kind, key)| &step[kind][key]),
+        );
+        checks.push(&step["unit"]["healthy"]);
+        let queries = step["unit"]["live"].as_array().into_iter().flatten();
+        checks.extend(queries.filter(|live| live["unless"].is_null()).map(|live| &live["command"]));
+    }
+    checks.into_iter().filter_map(|check| Some(check.as_str()?.to_owned())).collect()
+}
+
+#[test]
+fn drift_check_still_trusts_the_checks_in_copies_of_released_playbooks() {
+    use sha2::Digest as _;
+    let mut lines = std::collections::BTreeSet::new();
+    for (path, text) in
+        RELEASES.into_iter().flat_map(files).filter(|(path, _)| path.starts_with("playbooks/"))
+    {
+        let current = service_checks(&fs::read_to_string(root().join(&path)).unwrap_or_default());
+        for check in service_checks(&text).into_iter().filter(|check| !current.contains(check)) {
+            lines
+                .insert(format!("{path} {}\n", data_encoding::HEXLOWER.encode(&sha2::Sha256::digest(check))));
+        }
+    }
+    let (list, expected) = (root().join("src/cmd/drift/former_checks.txt"), String::from_iter(lines));
+    if std::env::var("HACLUSTER_CASES").as_deref() == Ok("update") {
+        fs::write(&list, &expected).unwrap();
+    }
+    assert!(fs::read_to_string(list).unwrap() == expected, "run this test with HACLUSTER_CASES=update");
 }
 
 #[test]

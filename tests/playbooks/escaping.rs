@@ -157,7 +157,7 @@ fn render_all(cluster: &Cluster) -> (BTreeSet<(String, String)>, Vec<Problem>) {
                 Err(error) => panic!("{name}: {error}"),
             }
         }
-        let mut commands: Vec<&str> = manage.guard().map(|(text, _)| text).into_iter().collect();
+        let mut commands: Vec<&str> = manage.guard().map(|(check, _)| &**check).into_iter().collect();
         match &resource.kind {
             Kind::Command(command) => commands.push(&command.run),
             Kind::Unit(unit) => {

@@ -140,33 +140,22 @@ fn the_timeouts_grow_with_the_check_interval() {
     let settings = cluster.file_text("node1/file:/etc/keepalived/keepalived.conf");
     assert!(settings.contains("soon\"\n    interval 2\n    timeout 10\n"), "{settings}");
     let script = cluster.file_text("node1/file:/usr/local/libexec/hacluster/pg-primary");
-    for text in ["\npatience=4\n", "|| patience=8\n", "$((now / 200 % 5))"] {
+    for text in ["\npatience=4\n", " patience=8\n"] {
         assert!(script.contains(text), "{text}: {script}");
     }
+    assert!(cluster.file_text("node1/file:/etc/hacluster/checker.json").contains("\"interval\": 2,"));
 }
 
 #[test]
-fn only_a_settled_replica_saves_its_queries() {
+fn checker_passes_its_tests() {
     let script = Cluster::lab().file_text("node1/file:/usr/local/libexec/hacluster/pg-primary");
-    let script =
-        script.replace("/usr/bin/curl", "true").replace("/proc/uptime", "uptime").replace("/run/", "./");
-    // Patroni reports a primary in every case. The check starts at second 100, and ends at second `end`.
-    for (record, end, argument, holds_vip) in [
-        ("1000 on_start replica", 101, "soon", false),
-        ("1000 on_start replica", 105, "soon", true),
-        ("1000 on_start replica", 101, "", true),
-        ("1000 on_role_change primary", 101, "soon", true),
-        ("", 101, "soon", true),
-    ] {
-        let directory = tempfile::tempdir().unwrap();
-        let setup = format!(
-            "mkdir postgresql; printf '%s\\n' '{record}' >postgresql/.role-changed; echo 100.00 0 >uptime\n\
-             sleep() {{ echo {end}.00 0 >uptime; }}\n"
-        );
-        let mut check = std::process::Command::new("sh");
-        let status = check.args(["-c", &(setup + &script), "sh", argument]).current_dir(&directory).status();
-        assert_eq!(status.unwrap().success(), holds_vip, "{record:?} {end} {argument:?}");
-    }
+    let output = std::process::Command::new("unshare")
+        .args(["-rn", "python3", "-B", "tests/playbooks/checker.py"])
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .envs([("PYTHONPATH", "templates/python:templates/checker"), ("PRIMARY_CHECK", &script)])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]

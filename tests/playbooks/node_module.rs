@@ -37,8 +37,12 @@ fn every_template_embeds_the_unchanged_module_before_it_imports_it() {
     let renderer = Renderer::new(None, None);
     let module = renderer.text("python/hacluster_node.py").unwrap();
     for (name, _) in renderer.sources().filter(|(_, source)| source.text.contains("\nfrom hacluster_node ")) {
-        // The modules of hacluster-app are only installed inside that program.
-        let program = if name.starts_with("app/hacluster_") { "app/hacluster_app.py" } else { name };
+        // These modules are only installed inside a program.
+        let program = match name {
+            "python/hacluster_clients.py" => "checker/hacluster_checker.py",
+            _ if name.starts_with("app/hacluster_") => "app/hacluster_app.py",
+            _ => name,
+        };
         assert!(render(program).split_once("\nfrom hacluster_node ").unwrap().0.contains(module), "{name}");
     }
 }

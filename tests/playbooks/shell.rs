@@ -12,9 +12,11 @@ fn shell_snippets(cluster: &Cluster) -> Vec<String> {
     let mut texts: Vec<String> = Vec::new();
     for resource in &cluster.resources {
         match cluster.resolve(resource, &cluster.facts(&resource.hosts[0])) {
-            Kind::Command(command) => texts.extend(command.unless.iter().chain([&command.run]).cloned()),
-            Kind::Unit(unit) => texts.extend(unit.healthy.clone()),
-            Kind::Wait(wait) => texts.push(wait.run.clone()),
+            Kind::Command(command) => {
+                texts.extend(command.unless.as_deref().into_iter().chain([&*command.run]).map(str::to_owned));
+            }
+            Kind::Unit(unit) => texts.extend(unit.healthy.as_deref().map(str::to_owned)),
+            Kind::Wait(wait) => texts.push(wait.run.to_string()),
             Kind::File(file) => {
                 texts.extend(file.validate.as_ref().map(|line| line.replace("%s", "/tmp/file")));
                 let text = file.text.as_ref().map(|text| text.expose().to_owned());

@@ -77,7 +77,7 @@ fn the_login_server_stays_one_shell_word() {
     let Kind::Command(login) = cluster.resolved_kind("node1/command:tailscale-login", |_| ()) else {
         panic!()
     };
-    for command in [&login.run, login.unless.as_ref().unwrap()] {
+    for command in [&login.run, login.unless.as_deref().unwrap()] {
         assert!(command.contains(" 'https://example.org/a&b'"), "{command}");
     }
 }

@@ -96,9 +96,9 @@ async fn confined_guard_times_out_or_is_unreadable_without_sandbox_tools() {
     let needs = Needs { confined: [("sleep 60".to_owned(), true)].into(), ..Needs::default() };
     assert_eq!(probe_over_ssh(&needs).await.checks["sleep 60"], Fact::Present(124));
     let body = probe_body(&needs, NONCE);
-    for tool in ["lsns -n", "exec setpriv", "unshare --mount"] {
+    for tool in ["/ns/net", "setpriv --pdeathsig", "tmpfs"] {
         assert!(body.contains(tool));
-        let text = ProbeScript::read_only(body.replace(tool, "no-such-tool"));
+        let text = ProbeScript::read_only(body.replace(tool, "missing"));
         let daemon = TestSshd::start();
         let prober = Prober::new(daemon.connect().await);
         let response = prober.probe(&text, SECONDS(60)).await.unwrap();

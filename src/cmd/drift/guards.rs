@@ -5,109 +5,133 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use data_encoding::HEXLOWER;
+use sha2::{Digest as _, Sha256};
+
 use crate::cmd::status::services;
-use crate::exec::{EventSink, HostResults, now, probe_all};
+use crate::exec::{EventSink, HostResults};
 use crate::facts::Needs;
 use crate::plan::ObservedState;
+use crate::playbook::StepKind;
 use crate::playbook::expand::{Resource, needs};
-use crate::playbook::resource::Kind;
+use crate::playbook::resource::{Kind, LiveQuery};
 use crate::report::error::Failure;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
 use crate::workspace::connection::connect;
 use crate::workspace::overrides::original_resources;
 
-/// The commands that the built-in versions of copied or patched playbooks run outside the sandbox.
-struct BuiltInCommands(BTreeSet<String>);
+/// The SHA-256 of each check that a released playbook had and today's does not, before rendering.
+const FORMER_CHECKS: &str = include_str!("former_checks.txt");
 
-impl BuiltInCommands {
-    fn of(workspace: &Workspace) -> Self {
-        let mut commands = BTreeSet::new();
+/// The commands that may run outside the sandbox.
+struct TrustedCommands {
+    /// Whether the user has passed `--trust-guards`.
+    includes_all: bool,
+    /// The commands of the built-in versions of copied or patched playbooks.
+    built_in: BTreeSet<String>,
+}
+
+impl TrustedCommands {
+    fn of(workspace: &Workspace, includes_all: bool) -> Self {
+        let mut built_in = BTreeSet::new();
         for original in original_resources(workspace) {
-            if let Some((guard, Some(false))) = original.kind.manage().guard() {
-                commands.insert(guard.to_owned());
-            }
-            if let Kind::Unit(unit) = &original.kind {
-                commands.extend(unit.healthy.clone());
-                commands.extend(unit.member.as_ref().map(|member| member.probe_script()));
-                commands.extend(unit.live.iter().map(|live| String::from(&*live.command)));
+            built_in.extend(service_commands(&original.kind));
+            built_in.extend(original.group_member().map(|member| member.probe_script()));
+        }
+        for playbook in
+            workspace.playbooks.iter().filter(|one| !one.source.is_built_in || !one.patches.is_empty())
+        {
+            for step in playbook.steps() {
+                let StepKind::One(written) = &step.kind else { continue };
+                let is_of_step = |one: &&Resource| one.playbook == playbook.name && one.step == step.name;
+                for (index, _) in
+                    service_commands(written).iter().enumerate().filter(|(_, text)| was_built_in(text))
+                {
+                    let resources = workspace.resources.iter().filter(is_of_step);
+                    built_in.extend(
+                        resources.filter_map(|one| service_commands(&one.kind).into_iter().nth(index)),
+                    );
+                }
             }
         }
-        Self(commands)
+        Self { includes_all, built_in }
     }
 
-    /// Returns whether a command of `resource` is built in, or is an unchanged copy of a built-in command.
     fn contains(&self, resource: &Resource, command: &str) -> bool {
-        resource.location.source.is_built_in || self.0.contains(command)
+        self.includes_all || resource.location.source.is_built_in || self.built_in.contains(command)
     }
 }
 
-/// Probes the nodes, and then runs the guards. Unless `trusted` is set, guards run only on nodes where
-/// the first probe confirmed that write protection works.
+fn was_built_in(template: &str) -> bool {
+    FORMER_CHECKS.contains(&HEXLOWER.encode(&Sha256::digest(template)))
+}
+
+/// Returns the commands of a step that cannot run in the sandbox, because they query a service.
+fn service_commands(kind: &Kind) -> Vec<String> {
+    match (kind, kind.manage().guard()) {
+        (Kind::Unit(unit), _) => unit
+            .live
+            .iter()
+            .map(LiveQuery::script)
+            .chain(unit.healthy.as_deref().map(str::to_owned))
+            .collect(),
+        (_, Some((guard, Some(false)))) => vec![guard.to_string()],
+        _ => Vec::new(),
+    }
+}
+
+/// Probes the nodes once, for the plan and for the health checks. Unless `trusts_all` is set, guards run only on
+/// nodes where write protection works.
 pub(crate) async fn observe(
     workspace: &Workspace,
     reached: &HostResults<Prober>,
-    trusted: bool,
+    trusts_all: bool,
     sink: &dyn EventSink,
 ) -> Result<ObservedState, Failure> {
-    let mut first = needs(&workspace.resources);
-    let built_in = BuiltInCommands::of(workspace);
-    let untrusted = custom_queries(&workspace.resources, &built_in);
-    for (host, needs) in &mut first {
-        needs.checks.clear();
-        needs.queries.retain(|ask| trusted || !untrusted.contains(&ask.as_str()));
-        for resource in
-            workspace.resources.iter().filter(|resource| !trusted && resource.host() == Some(host))
-        {
-            if let Some(member) = resource.group_member()
-                && !built_in.contains(resource, &member.probe_script())
-            {
-                needs.services.declared.remove(member.group);
-            }
-        }
+    connect::observe(workspace, reached, &safe_needs(workspace, trusts_all), sink).await
+}
+
+pub(crate) fn safe_needs(workspace: &Workspace, trusts_all: bool) -> BTreeMap<String, Needs> {
+    let (mut all, trusted) = (needs(&workspace.resources), TrustedCommands::of(workspace, trusts_all));
+    for (host, needs) in &mut all {
+        let resources = workspace.resources.iter().filter(|resource| resource.hosts.contains(host));
+        needs.clear_checks();
+        resources.clone().for_each(|resource| remove_untrusted_queries(resource, &trusted, needs));
         services::add_status_needs(workspace, host, needs, &|resource| {
-            let Kind::Unit(unit) = &resource.kind else { return trusted };
-            trusted || unit.healthy.iter().all(|check| built_in.contains(resource, check))
+            let Kind::Unit(unit) = &resource.kind else { return trusts_all };
+            unit.healthy.iter().all(|check| trusted.contains(resource, check))
         });
+        resources.for_each(|resource| add_guard(resource, &trusted, needs));
     }
-    let mut observed = connect::observe(workspace, reached, &first, sink).await?;
-    let mut guards = guards(&workspace.resources, &built_in, trusted);
-    guards.retain(|host, _| observed.facts.get(host).is_some_and(|facts| trusted || facts.is_protected));
-    let guard_results = probe_all(&reached.ok, &guards, sink).await;
-    observed.unreachable.extend(guard_results.failed);
-    observed.update(guard_results.ok, now());
-    Ok(observed)
+    all
 }
 
-/// Returns the commands with which custom playbooks query running services. These commands are not trusted to
+/// Removes the commands with which custom playbooks query running services. These commands are not trusted to
 /// be read-only, and in the sandbox they could not reach their service.
-fn custom_queries<'a>(resources: &'a [Resource], built_in: &BuiltInCommands) -> BTreeSet<&'a str> {
-    let mut queries = BTreeSet::new();
-    for resource in resources {
-        if let Kind::Unit(unit) = &resource.kind {
-            let commands = unit.live.iter().map(|live| &*live.command);
-            queries.extend(commands.filter(|command| !built_in.contains(resource, command)));
-        }
+fn remove_untrusted_queries(resource: &Resource, trusted: &TrustedCommands, needs: &mut Needs) {
+    let Kind::Unit(unit) = &resource.kind else { return };
+    for script in unit.live.iter().map(LiveQuery::script).filter(|script| !trusted.contains(resource, script))
+    {
+        needs.queries.remove(&script);
     }
-    queries
+    if let Some(member) =
+        unit.member.as_ref().filter(|member| !trusted.contains(resource, &member.probe_script()))
+    {
+        needs.services.declared.remove(member.group);
+    }
 }
 
-/// Returns the sandboxed and unsandboxed guards of each node. A guard that opts out of the sandbox is
-/// skipped unless it is built-in or `trusted` is set.
-fn guards(resources: &[Resource], built_in: &BuiltInCommands, trusted: bool) -> BTreeMap<String, Needs> {
-    let mut guards: BTreeMap<String, Needs> = BTreeMap::new();
-    for resource in resources {
-        let Some((text, confined)) = resource.kind.manage().guard() else { continue };
-        let is_unsandboxed = trusted || (confined == Some(false) && built_in.contains(resource, text));
-        for host in &resource.hosts {
-            let needs = guards.entry(host.clone()).or_default();
-            if is_unsandboxed {
-                needs.checks.insert(text.to_owned());
-            } else if confined != Some(false) {
-                let counts = needs.confined.entry(text.to_owned()).or_default();
-                *counts |= confined == Some(true);
-            }
-        }
+/// A guard that opts out of the sandbox is skipped unless it is trusted.
+fn add_guard(resource: &Resource, trusted: &TrustedCommands, needs: &mut Needs) {
+    let Some((check, sandboxed)) = resource.kind.manage().guard() else { return };
+    if trusted.includes_all || check.is_passive() {
+        return needs.add_check(check);
     }
-    guards
+    if sandboxed != Some(false) {
+        *needs.confined.entry(check.to_string()).or_default() |= sandboxed == Some(true);
+    } else if trusted.contains(resource, check) {
+        needs.add_check(check);
+    }
+    needs.protected_checks.insert(check.to_string());
 }

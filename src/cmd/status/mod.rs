@@ -124,6 +124,9 @@ pub(super) fn group_needs(workspace: &Workspace) -> BTreeMap<String, Needs> {
         let mut needs = all.only_group_health();
         packaged_services(&workspace.resources, &host)
             .for_each(|server| server.kind.manage().add_needs(&mut needs));
+        // A restart after an update depends on neither the effective settings nor the times of files.
+        needs.queries.clear();
+        needs.change_times.clear();
         services::add_status_needs(workspace, &host, &mut needs, &|_| true);
         (host, needs)
     };

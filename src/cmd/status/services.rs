@@ -90,7 +90,9 @@ pub(crate) fn add_status_needs(
 ) {
     for (resource, _, unit) in unit_resources(workspace).filter(|(_, on, _)| *on == host) {
         needs.units.insert(unit.full_name());
-        needs.checks.extend(unit.healthy.clone().filter(|_| trusted(resource)));
+        if let Some(check) = unit.healthy.as_ref().filter(|check| check.is_passive() || trusted(resource)) {
+            needs.add_check(check);
+        }
     }
     for (.., manifest) in
         manifests(&workspace.resources).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host))
@@ -149,7 +151,7 @@ fn unknown() -> (Health, String) {
 
 /// Returns the health of `unit`, and a description to print after its name.
 fn state(unit: &Unit, facts: &Facts) -> (Health, String) {
-    let check = unit.healthy.as_ref().map(|check| facts.checks.get(check));
+    let check = unit.healthy.as_deref().map(|check| facts.checks.get(check));
     let (health, state) = match (facts.units.get(&unit.full_name()), check) {
         (Some(Fact::Present(fact)), _) if fact.active != "active" => {
             return (Health::Unhealthy, format!("is {}", fact.active));

@@ -1,13 +1,14 @@
 //! The dependency of encrypted nodes on their Tang server or TPM, for `explain faults`.
 
 use super::TABLE;
+use crate::base::url::UrlParts;
 use crate::inventory::Inventory;
 use crate::report::faults::LossOutcome;
 
 /// Returns the address of the Tang server, and the name of the node that has this address.
 fn tang_server(inventory: &Inventory) -> Option<(&str, Option<String>)> {
     let url = inventory.setting("encryption.tang")?.as_str()?;
-    let address = url.split_once("://")?.1.split([':', '/']).next()?;
+    let address = UrlParts::split(url)?.host;
     let node = inventory.hosts().into_iter().find(|host| host.address.to_string() == address);
     Some((address, node.map(|host| host.name)))
 }

@@ -22,7 +22,8 @@ const SHARED_MODULES: &[(&str, &str)] = &[
 /// Returns a command that loads `modules` in order and passes `fields` to `main` of the last module.
 /// `fields` is a shell word with JSON. It appears in the process list, so it must not contain secrets.
 pub(crate) fn agent_command(modules: &[(&str, &str)], fields: &str) -> String {
-    python_command(&[SHARED_MODULES, modules].concat(), fields)
+    let clients = [("hacluster_clients", builtin::template("python/hacluster_clients.py"))];
+    python_command(&[&clients, SHARED_MODULES, modules].concat(), fields)
 }
 
 /// Like `agent_command`, for a program that serves no requests and also runs on hosts without PostgreSQL.

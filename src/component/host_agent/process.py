@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pwd
+import shutil
 import signal
 import subprocess
 import threading
@@ -80,8 +81,13 @@ def execute(
     timeout: float = 300,
 ) -> subprocess.CompletedProcess[str]:
     """Runs a command as root or as postgres, whatever its exit status."""
+    user: Json = {}
     if postgres:
-        command = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", *command]
+        # A missing program must be a failed command and not an exception, because callers handle only that.
+        if not shutil.which(command[0]):
+            return subprocess.CompletedProcess(command, 127, "", f"{command[0]} is not installed")
+        groups = os.getgrouplist(POSTGRES.pw_name, POSTGRES.pw_gid)
+        user = {"user": POSTGRES.pw_uid, "group": POSTGRES.pw_gid, "extra_groups": groups}
         env = {"HOME": POSTGRES.pw_dir, **(env or {})}
     deadline = time.monotonic() + timeout
     with subprocess.Popen(
@@ -94,6 +100,7 @@ def execute(
         encoding="utf-8",
         errors="replace",
         start_new_session=True,
+        **user,
     ) as child:
         try:
             pending: str | None = stdin
@@ -103,7 +110,7 @@ def execute(
                     output, errors = child.communicate(pending, timeout=0.2)
                     return subprocess.CompletedProcess(command, child.returncode, output or "", errors)
                 pending = None
-            raise AgentError(f"{command[4 if postgres else 0]} timed out after {timeout:.0f} s")
+            raise AgentError(f"{command[0]} timed out after {timeout:.0f} s")
         finally:
             if child.poll() is None:
                 os.killpg(child.pid, signal.SIGKILL)

@@ -2,22 +2,25 @@
 //!
 //! Patroni gives up the leader lock if the hook fails, and its REST API does not show why.
 
+use crate::base::shell::words;
 use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
 use crate::report::section::StatusContext;
 
-const SCRIPT: &str = include_str!("promotion_hook.sh");
+fn query() -> String {
+    words(["perl", "-e", include_str!("promotion_hook.pl")])
+}
 
 pub(crate) fn add_needs(host: &Host, needs: &mut Needs) {
     if host.has("patroni") {
-        needs.queries.insert(SCRIPT.to_owned());
+        needs.queries.insert(query());
     }
 }
 
 /// Returns one message for each member whose hook is missing, or failed while there is no primary.
 pub(super) fn problems(cluster: &StatusContext<'_>) -> Vec<String> {
     let has_primary = cluster.view.services.patroni.leader().is_some();
-    let problem = |host: &Host| match cluster.facts.get(&host.name)?.query_outputs.get(SCRIPT)? {
+    let problem = |host: &Host| match cluster.facts.get(&host.name)?.query_outputs.get(&query())? {
         Fact::Present(output) => describe(&host.name, output, has_primary),
         _ => None,
     };

@@ -87,9 +87,9 @@ impl Instance {
     /// Returns a read-only script that reports whether the current timeline is restorable. The
     /// script prints a report only on the primary.
     pub(crate) fn health_script(&self) -> String {
-        let psql =
-            format!("runuser -u postgres -- psql -p {} -XAtwc 'select pg_is_in_recovery()'", self.port);
-        format!("cd /; [ \"$({psql} 2>/dev/null)\" != f ] || timeout 7 {} || :", self.agent(HEALTH))
+        let signal = quote(&format!("{}/standby.signal", self.data));
+        let agent = agent_command(&[READER, HEALTH].concat(), &quote(&json!(self).to_string()));
+        format!("cd /; [ -e {signal} ] || PARSE_INFO={} timeout 7 {agent} || :", info::quoted_reader())
     }
 
     fn agent(&self, modules: &[(&str, &str)]) -> String {

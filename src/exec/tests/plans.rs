@@ -102,7 +102,7 @@ pub(super) fn converge(plan: &Plan, observed: &mut ObservedState) {
             }
             Kind::Unit(unit) => drop(facts.units.insert(unit.full_name(), Fact::Present(running_unit()))),
             Kind::Command(command) => {
-                facts.checks.insert(command.unless.clone().unwrap(), Fact::Present(0));
+                facts.checks.insert(command.unless.as_ref().unwrap().to_string(), Fact::Present(0));
             }
             _ => panic!("{kind:?}"),
         }

@@ -60,7 +60,7 @@ fn add_live_settings(cluster: &TestModel, observed: &mut ObservedState) {
         let Kind::Unit(unit) = kind else { continue };
         for live in &unit.live {
             let lines: Vec<String> = live.desired_lines().into_iter().collect();
-            facts.query_outputs.insert(live.command.clone(), Fact::Present(lines.join("\n")));
+            facts.query_outputs.insert(live.script(), Fact::Present(lines.join("\n")));
         }
     }
 }

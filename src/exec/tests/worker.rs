@@ -255,6 +255,6 @@ async fn unhealthy_group_is_polled_alone() {
     let all = &worker.group_needs["node1"].services;
     let [etcd, patroni] = [GroupId::ETCD, GroupId::PATRONI].map(|group| all.probes_for_group(group.name()));
     assert_eq!([&etcd, &patroni].map(|own| (own.etcd.len(), own.patroni.is_some())), [(1, false), (0, true)]);
-    let waits = [all, &patroni].map(|needs| format!("{:?}", needs.sections(1)).contains(":8008/patroni"));
+    let waits = [all, &patroni].map(|needs| format!("{:?}", needs.sections()).contains(":8008/patroni"));
     assert_eq!(waits, [true, false], "a quick probe does not wait for a server that starts");
 }

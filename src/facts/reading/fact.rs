@@ -10,18 +10,7 @@ pub enum Fact<T> {
     Unreadable(String),
 }
 
-const TIMED_OUT_SUFFIX: &str = " timed out";
-
 impl<T> Fact<T> {
-    /// Returns the fact for a value named `key` whose command timed out.
-    pub(crate) fn timed_out(key: &str) -> Self {
-        Self::Unreadable(format!("reading {key}{TIMED_OUT_SUFFIX}"))
-    }
-
-    pub(crate) fn has_timed_out(&self) -> bool {
-        matches!(self, Self::Unreadable(why) if why.ends_with(TIMED_OUT_SUFFIX))
-    }
-
     pub fn present(&self) -> Option<&T> {
         match self {
             Self::Present(value) => Some(value),

@@ -6,6 +6,7 @@
 pub mod peers;
 pub(crate) mod rest;
 pub mod probes;
+pub mod sql;
 pub mod view;
 pub mod etcd;
 pub mod k3s;

@@ -1,6 +1,6 @@
 //! The service probes of one host and their results, with one field per product.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::shared::Shared;
 use crate::facts::group_member::{GroupMember, MemberFact};
@@ -12,9 +12,8 @@ use crate::facts::services::patroni::{self, PatroniEndpoint, PatroniFact};
 use crate::facts::services::peers;
 use crate::facts::services::peers::{PeerFacts, PeerNeeds};
 use crate::facts::services::postgres::{self, PostgresFacts, PostgresNeeds, PostgresServer};
-
-/// The name and shell script of one section of a probe.
-pub type ProbeSection = (String, String);
+use crate::facts::services::sql::{self, DEFAULT_PSQL, SqlQuery, SqlResult};
+use crate::facts::task::{ProbeSection, SECTION_SECONDS, Task};
 
 /// The service probes to run on one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,6 +27,8 @@ pub struct ServiceNeeds {
     pub k3s: Option<K3sEndpoint>,
     /// The queries for each local PostgreSQL server, by port.
     pub postgres: BTreeMap<String, PostgresNeeds>,
+    /// The queries that share the sessions of those servers.
+    pub sql: BTreeSet<SqlQuery>,
     /// The probes that this host runs against other hosts.
     pub peers: PeerNeeds,
     /// The local members of the groups that playbooks declare, by group.
@@ -37,7 +38,16 @@ pub struct ServiceNeeds {
 impl ServiceNeeds {
     /// Returns the queries for a local PostgreSQL server, inserting an empty set if there is none.
     pub fn postgres(&mut self, server: &PostgresServer) -> &mut PostgresNeeds {
-        self.postgres.entry(server.port.clone()).or_insert_with(|| PostgresNeeds::new(server))
+        let needs = self.postgres.entry(server.port.clone()).or_insert_with(|| PostgresNeeds::new(server));
+        if needs.server.psql == DEFAULT_PSQL {
+            needs.server.clone_from(server);
+        }
+        needs
+    }
+
+    pub fn add_sql(&mut self, query: &SqlQuery) {
+        self.postgres(&query.default_server());
+        self.sql.insert(query.clone());
     }
 
     /// Keeps only the probes that report the health of replicated groups, such as etcd or Patroni,
@@ -72,29 +82,30 @@ impl ServiceNeeds {
         }
     }
 
-    /// Returns the probe sections as lists. The lists run in parallel, and the sections within a
-    /// list run in sequence.
-    pub fn sections(&self, seconds: u32) -> Vec<Vec<ProbeSection>> {
-        let members =
-            self.etcd.iter().map(|(name, endpoint)| (format!("etcd:{name}"), etcd::probe_script(endpoint)));
-        let patroni = self
-            .patroni
-            .iter()
-            .map(|endpoint| ("patroni".to_owned(), patroni::probe_script(endpoint, self.patroni_no_wait)));
-        let k3s = self.k3s.iter().map(|endpoint| ("k3s".to_owned(), k3s::probe_script(endpoint)));
-        let servers = self.postgres.iter();
-        let servers =
-            servers.map(|(port, needs)| (format!("postgres:{port}"), postgres::probe_script(needs, seconds)));
-        let peer_sections = peers::sections(&self.peers).into_iter().map(|section| vec![section]);
-        [members.collect(), patroni.collect(), k3s.collect(), servers.collect()]
-            .into_iter()
-            .chain(peer_sections)
-            .chain(
-                self.declared
-                    .iter()
-                    .map(|(name, member)| vec![(format!("group:{name}"), member.probe_script())]),
-            )
-            .collect()
+    pub fn sections(&self) -> Vec<ProbeSection> {
+        let mut sections = Vec::new();
+        for (name, endpoint) in &self.etcd {
+            sections.push(etcd::probe_task(endpoint).into_section(format!("etcd:{name}")));
+        }
+        if let Some(endpoint) = &self.patroni {
+            sections.push(patroni::probe_task(endpoint, self.patroni_no_wait).into_section("patroni"));
+        }
+        sections.extend(self.k3s.as_ref().map(|endpoint| k3s::probe_task(endpoint).into_section("k3s")));
+        for (port, needs) in &self.postgres {
+            let queries: String = self.sql_on(port).iter().map(SqlQuery::script).collect();
+            let task = postgres::probe_task(needs, &queries);
+            sections.push(ProbeSection { name: format!("postgres:{port}"), seconds: SECTION_SECONDS, task });
+        }
+        let declared =
+            self.declared.iter().map(|(name, member)| (format!("group:{name}"), member.probe_script()));
+        for (name, script) in peers::sections(&self.peers).into_iter().chain(declared) {
+            sections.push(Task::shell(&script).into_section(name));
+        }
+        sections
+    }
+
+    fn sql_on(&self, port: &str) -> BTreeSet<SqlQuery> {
+        self.sql.iter().filter(|query| query.port == port).cloned().collect()
     }
 
     /// Parses the results, using `section` to look up a section's output and exit status by name.
@@ -109,9 +120,20 @@ impl ServiceNeeds {
         };
         let k3s =
             || body("k3s").map_or_else(unanswered_fact, |output| Fact::Present(k3s::parse_fact(output)));
-        let server = |(port, needs): (&String, &PostgresNeeds)| {
-            (port.clone(), postgres::parse_facts(needs, section(&format!("postgres:{port}"))))
-        };
+        let (mut servers, mut sql) = (BTreeMap::new(), BTreeMap::new());
+        for (port, needs) in &self.postgres {
+            let session = section(&format!("postgres:{port}"));
+            let facts = postgres::parse_facts(
+                needs,
+                session.map(|(body, status)| (sql::catalog_output(body), status)),
+            );
+            sql.extend(sql::parse_results(
+                &self.sql_on(port),
+                session,
+                facts.server_role.present().is_some(),
+            ));
+            servers.insert(port.clone(), facts);
+        }
         let declared = |member: &Shared<GroupMember>| {
             let output = body(&format!("group:{}", member.group));
             (member.group, MemberFact::parse(member, output.unwrap_or_default()))
@@ -122,7 +144,8 @@ impl ServiceNeeds {
             patroni: self.patroni.as_ref().map(|_| patroni()),
             k3s: self.k3s.as_ref().map(|_| k3s()),
             kubernetes: api_endpoint.and_then(|_| body("k3s")).map(kubernetes::parse_fact),
-            postgres: self.postgres.iter().map(server).collect(),
+            postgres: servers,
+            sql,
             declared: self.declared.values().map(declared).collect(),
             peers: peers::parse_facts(&self.peers, body),
         }
@@ -140,6 +163,7 @@ pub struct ServiceFacts {
     pub kubernetes: Option<KubernetesFact>,
     /// The contents of each PostgreSQL server, by port.
     pub postgres: BTreeMap<String, PostgresFacts>,
+    pub sql: BTreeMap<SqlQuery, SqlResult>,
     /// The results of probing other hosts.
     pub peers: PeerFacts,
     /// The local members of the groups that playbooks declare, by group.
@@ -176,6 +200,7 @@ impl ServiceFacts {
             self.peers = newer.peers;
         }
         self.etcd.extend(newer.etcd);
+        self.sql.extend(newer.sql);
         self.declared.extend(newer.declared);
         self.patroni = newer.patroni.or(self.patroni.take());
         self.k3s = newer.k3s.or(self.k3s.take());

@@ -3,6 +3,7 @@
 
 use std::net::Ipv4Addr;
 
+use crate::base::url::UrlParts;
 use crate::inventory::host::Host;
 use crate::inventory::product::app::DockerApp;
 use crate::inventory::product::connections::coolify_nodes;
@@ -63,13 +64,12 @@ impl<'h> Destination<'h> {
 
     /// Reads a URL or `HOST[:PORT]`. Returns `None` if the port is not a number.
     fn parse(path: String, client: &str, origin: Origin<'h>, text: &str, default_port: u16) -> Option<Self> {
-        let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
-        let authority = rest.split(['/', '?']).next()?.rsplit('@').next()?;
-        let (server, port) = match (authority.rsplit_once(':'), scheme) {
-            (Some((server, port)), _) => (server, port.parse().ok()?),
-            (None, "http") => (authority, HTTP_PORT),
-            (None, "https") => (authority, HTTPS_PORT),
-            (None, _) => (authority, default_port),
+        let UrlParts { scheme, host: server, port, .. } = UrlParts::split_any(text);
+        let port = match (port, scheme) {
+            (Some(port), _) => port.parse().ok()?,
+            (None, "http") => HTTP_PORT,
+            (None, "https") => HTTPS_PORT,
+            (None, _) => default_port,
         };
         Some(Self {
             path,

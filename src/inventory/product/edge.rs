@@ -7,6 +7,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use serde::Serialize;
 use serde_json::{Map, Value as Json};
 
+use crate::base::url::UrlParts;
 use crate::inventory::host::Host;
 use crate::inventory::product::app::DockerApp;
 use crate::inventory::tables::{DeclaredTable, Tables};
@@ -61,9 +62,9 @@ pub(crate) struct AuthUrl<'t> {
 
 impl<'t> AuthUrl<'t> {
     pub(crate) fn parse(url: &'t str) -> Option<Self> {
-        let (scheme, rest) = url.split_once("://")?;
-        let (rest, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
-        let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        let UrlParts { scheme, authority, target, .. } =
+            UrlParts::split(url).filter(|url| url.fragment.is_none())?;
+        let (path, query) = target.split_at(target.find('?').unwrap_or(target.len()));
         Some(Self { scheme, authority, path: if path.is_empty() { "/" } else { path }, query })
     }
 

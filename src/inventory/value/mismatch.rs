@@ -194,7 +194,9 @@ impl Mismatch<'_, '_> {
             DeValue::Boolean(false) if expects.contains("\"off\"") => vec![(toml_string("off"), Exact)],
             DeValue::Datetime(_) => vec![quoted],
             DeValue::Array(items) => {
-                let only = first_item(raw).filter(|_| items.len() == 1).map(|item| (item, Exact));
+                // Without the list, Kubernetes' `[{ name = "A", value = "b" }]` would define `name` and `value`.
+                let is_single = items.len() == 1 && items[0].get_ref().get("value").is_none();
+                let only = first_item(raw).filter(|_| is_single).map(|item| (item, Exact));
                 assignments_as_table(items.iter().map(|item| item.get_ref().as_str()))
                     .into_iter()
                     .chain(only)

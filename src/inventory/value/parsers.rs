@@ -8,6 +8,7 @@ use minijinja::{Environment, Error, ErrorKind, context};
 use super::quantity::parse_quantity;
 use super::variable_value::Part;
 use super::volume::Volume;
+use crate::base::url::UrlParts;
 
 pub(crate) fn register(env: &mut Environment<'static>) {
     env.add_filter("url_parts", url_parts);
@@ -61,10 +62,9 @@ fn kubernetes_text(text: &str, variables: Option<Vec<String>>) -> String {
 
 /// Splits a URL, or a bare `HOST:PORT`. A missing part is empty.
 fn url_parts(text: &str) -> Value {
-    let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
-    let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-    let (host, port) =
-        authority.rsplit_once(':').filter(|_| !authority.ends_with(']')).unwrap_or((authority, ""));
+    let url = UrlParts::split_any(text);
+    let (scheme, host, port, path) =
+        (url.scheme, url.user_and_host(), url.port.unwrap_or_default(), url.target);
     context! { scheme, host, port, path, is_port_valid => port.bytes().all(|byte| byte.is_ascii_digit()) }
 }
 

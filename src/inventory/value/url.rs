@@ -5,13 +5,7 @@ use std::net::Ipv6Addr;
 use super::characters::{is_not, not_empty, only, quoted};
 use super::dns_name::ascii_name;
 use super::invalid::InvalidValue;
-
-/// Splits a URL into its scheme, its authority and the rest.
-fn split_url(text: &str) -> Option<(&str, &str, &str)> {
-    let (scheme, rest) = text.split_once("://")?;
-    let (authority, rest) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    Some((scheme, authority, rest))
-}
+use crate::base::url::UrlParts;
 
 fn is_http(scheme: &str) -> bool {
     scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https")
@@ -49,11 +43,11 @@ pub(crate) fn url(text: &str) -> Result<(), InvalidValue> {
     if is_http(scheme) && separator.contains('/') && separator != "://" {
         return Err(is_not(text, "a URL").correct(&format!("{scheme}://{address}")));
     }
-    let Some((_, authority, _)) = split_url(text).filter(|(scheme, ..)| is_http(scheme)) else {
+    let Some(UrlParts { authority, .. }) = UrlParts::split(text).filter(|url| is_http(url.scheme)) else {
         return Ok(());
     };
-    match (split_url(address), host_and_port(authority.rsplit('@').next().unwrap_or_default())) {
-        (Some((inner, ..)), _) if is_http(inner) => Err(is_not(text, "a URL").guess(address)),
+    match (UrlParts::split(address), host_and_port(authority.rsplit('@').next().unwrap_or_default())) {
+        (Some(inner), _) if is_http(inner.scheme) => Err(is_not(text, "a URL").guess(address)),
         (_, None) => {
             Err(is_not(text, "a URL with a valid host and port")
                 .help("use the form \"https://HOST:PORT/PATH\""))
@@ -84,11 +78,11 @@ pub(crate) fn origin(text: &str) -> Result<String, InvalidValue> {
         return Err(invalid("an origin cannot contain a wildcard").help("list each origin in full"));
     }
     url(text)?;
-    let Some((scheme, authority, rest)) = split_url(text) else {
+    let Some(UrlParts { scheme, authority, target, fragment, .. }) = UrlParts::split(text) else {
         let scheme = if text.starts_with("localhost") { "http" } else { "https" };
         return Err(invalid("an origin starts with its scheme").guess(&format!("{scheme}://{text}")));
     };
-    if !["", "/"].contains(&rest) {
+    if !["", "/"].contains(&target) || fragment.is_some() {
         return Err(invalid("an origin has no path").correct(&format!("{scheme}://{authority}")));
     }
     let Some((host, port)) = host_and_port(authority).filter(|_| !scheme.is_empty()) else {
@@ -99,16 +93,16 @@ pub(crate) fn origin(text: &str) -> Result<String, InvalidValue> {
     let scheme = scheme.to_ascii_lowercase();
     let port = port.filter(|port| ![("http", 80), ("https", 443)].contains(&(scheme.as_str(), *port)));
     let host = if host.is_ascii() { host.to_owned() } else { ascii_name(host) }.to_ascii_lowercase();
-    Ok(format!("{scheme}://{host}{}{rest}", port.map_or_else(String::new, |port| format!(":{port}"))))
+    Ok(format!("{scheme}://{host}{}{target}", port.map_or_else(String::new, |port| format!(":{port}"))))
 }
 
 /// Checks the path of a health check. Kubernetes adds a missing first slash.
 pub(crate) fn probe_path(text: &str) -> Result<(), InvalidValue> {
     not_empty(text)?;
     let invalid = || is_not(text, "the path of a URL");
-    let url = text.split_whitespace().filter_map(split_url).find(|(scheme, ..)| is_http(scheme));
+    let url = text.split_whitespace().filter_map(UrlParts::split).find(|url| is_http(url.scheme));
     match url {
-        Some((_, _, path)) => Err(invalid().guess(if path.is_empty() { "/" } else { path })),
+        Some(UrlParts { target: path, .. }) => Err(invalid().guess(if path.is_empty() { "/" } else { path })),
         None if text.contains(' ') => Err(invalid().help("write only the path, with %20 for a space")),
         None => Ok(()),
     }

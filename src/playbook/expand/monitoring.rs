@@ -8,6 +8,7 @@ use toml::Spanned;
 
 use super::expansion::{Expansion, location};
 use crate::base::problem::{Problem, Problems};
+use crate::base::url::UrlParts;
 use crate::playbook::{Alert, DASHBOARD_CODE, Dashboard, MONITORING_CODE, Playbook, Target};
 
 /// The declarations of all playbooks that run on some node.
@@ -157,12 +158,12 @@ impl Scope<'_> {
 
 /// Splits a URL into its scheme, host, port and path. Only HTTP and HTTPS have a default port.
 fn parse_url(url: &str, schemes: &[&str]) -> Option<Json> {
-    let (scheme, rest) = url.split_once("://").filter(|(scheme, _)| schemes.contains(scheme))?;
-    let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-    let (host, port): (_, u16) = match (authority.rsplit_once(':'), scheme) {
-        (Some((host, port)), _) if !port.ends_with(']') => (host, port.parse().ok()?),
-        (_, "http") => (authority, 80),
-        (_, "https") => (authority, 443),
+    let parts = UrlParts::split(url).filter(|parts| schemes.contains(&parts.scheme))?;
+    let (scheme, host, path) = (parts.scheme, parts.user_and_host(), parts.target);
+    let port: u16 = match (parts.port, scheme) {
+        (Some(port), _) => port.parse().ok()?,
+        (_, "http") => 80,
+        (_, "https") => 443,
         _ => return None,
     };
     (!host.is_empty())

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::change::{ActualState, Change, Fields, fields};
 use super::command::check_result;
 use super::{Removable, RemovalPolicy, ResourceKind, Script};
-use crate::facts::{Facts, Needs, View};
+use crate::facts::{Check, Facts, Needs, View};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -14,7 +14,7 @@ pub struct Assert {
     #[serde(default)]
     pub name: String,
     /// A read-only check that succeeds if the precondition holds.
-    pub check: String,
+    pub check: Check,
     /// The message shown if the check fails, which states the problem and its fix.
     pub message: String,
     /// Whether a failure prevents all changes on all hosts.
@@ -38,7 +38,7 @@ impl ResourceKind for Assert {
     }
 
     fn add_needs(&self, needs: &mut Needs) {
-        needs.checks.insert(self.check.clone());
+        needs.add_check(&self.check);
     }
 
     fn desired_state(&self) -> Option<Fields> {
@@ -64,7 +64,7 @@ impl ResourceKind for Assert {
         Script::new("false")
     }
 
-    fn guard(&self) -> Option<(&str, Option<bool>)> {
+    fn guard(&self) -> Option<(&Check, Option<bool>)> {
         Some((&self.check, self.sandboxed))
     }
 }

@@ -8,7 +8,7 @@ use super::change::{ActualState, Change, Fields, compare, fields};
 use super::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::base::shell::quote;
 use crate::facts::reading::TIMED_OUT;
-use crate::facts::{Fact, Facts, Needs, View};
+use crate::facts::{Check, Fact, Facts, Needs, View};
 use crate::secrets::secret::Secret;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct Command {
     pub creates: Option<String>,
     /// A read-only check whose success means that the command does not need to run.
     #[serde(default)]
-    pub unless: Option<String>,
+    pub unless: Option<Check>,
     /// Whether `unless` only reads files, so that `drift-check` can trust its result from the
     /// sandbox. Set it to false if the guard must query the host's services.
     #[serde(default)]
@@ -88,7 +88,7 @@ impl ResourceKind for Command {
         if let Some(path) = &self.creates {
             needs.add_path(path);
         }
-        needs.checks.extend(self.unless.clone());
+        self.unless.iter().for_each(|check| needs.add_check(check));
     }
 
     fn desired_state(&self) -> Option<Fields> {
@@ -137,8 +137,8 @@ impl ResourceKind for Command {
         self.stdin_template.as_deref().into_iter().collect()
     }
 
-    fn guard(&self) -> Option<(&str, Option<bool>)> {
-        Some((self.unless.as_deref()?, self.sandboxed))
+    fn guard(&self) -> Option<(&Check, Option<bool>)> {
+        Some((self.unless.as_ref()?, self.sandboxed))
     }
 
     fn is_diff_deferred(&self) -> bool {

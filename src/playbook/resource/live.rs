@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{ResolveError, Resolver};
-use crate::facts::{Fact, Facts, Needs};
+use crate::facts::{Check, Fact, Facts, Needs};
 
 /// A read-only query of a service, and the settings that its output must contain.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -16,6 +16,9 @@ pub struct LiveQuery {
     /// A read-only command that prints the effective settings. A line of the form `/PATH:LINE:TEXT`
     /// gives the location of a setting on the host.
     pub command: String,
+    /// A check whose success means that the command would print nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unless: Option<Check>,
     #[serde(default)]
     pub format: LiveQueryFormat,
     /// A template, in the same format as the output, whose settings must be in effect.
@@ -126,8 +129,16 @@ fn format_setting((name, value): &(String, String)) -> String {
 }
 
 impl LiveQuery {
+    /// Returns the whole query as a shell command, which is the key of its output.
+    pub fn script(&self) -> String {
+        self.unless.as_ref().map_or_else(|| self.command.clone(), |check| check.or_command(&self.command))
+    }
+
     pub(super) fn add_needs(&self, needs: &mut Needs) {
-        needs.queries.insert(self.command.clone());
+        match &self.unless {
+            Some(check) => needs.add_query_unless(check, &self.command),
+            None => drop(needs.queries.insert(self.command.clone())),
+        }
     }
 
     pub(super) fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
@@ -157,15 +168,17 @@ impl LiveQuery {
         host: &Facts,
         managed_files: &[String],
     ) -> Result<BTreeSet<String>, String> {
-        let output = match host.query_outputs.get(&self.command) {
+        let script = self.script();
+        let output = match host.query_outputs.get(&script) {
             Some(Fact::Present(output)) => output,
-            // The error quotes the query, which is a whole script, so keep only the end of the
-            // message.
+            // The fact's own message quotes the query, which is a whole script.
             Some(Fact::Unreadable(why)) => {
-                return Err(why.rsplit_once(" failed ").map_or_else(
-                    || why.clone(),
-                    |(_, end)| format!("the effective settings are unknown: the query failed {end}"),
-                ));
+                let cause = match host.query_statuses.get(&script) {
+                    Some(_) if host.has_query_timed_out(&script) => "timed out".to_owned(),
+                    Some(status) => format!("failed with status {status}"),
+                    None => return Err(why.clone()),
+                };
+                return Err(format!("the effective settings are unknown: the query {cause}"));
             }
             Some(Fact::Absent) | None => return Err(NOT_QUERIED_MESSAGE.to_owned()),
         };

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::change::{self, ActualState, Change, DiffPart, Fields};
 use super::{ChangeDryRun, Removable, Repair, ResolveError, Resolver, Script, UnverifiedChange};
-use crate::facts::{Facts, Needs, View};
+use crate::facts::{Check, Facts, Needs, View};
 use crate::playbook::lint::Lint;
 use crate::secrets::secret::Secret;
 
@@ -102,7 +102,7 @@ pub trait ResourceKind: Removable {
 
     /// Returns the resource's guard command and its `sandboxed` setting, which declares whether the
     /// guard only reads files.
-    fn guard(&self) -> Option<(&str, Option<bool>)> {
+    fn guard(&self) -> Option<(&Check, Option<bool>)> {
         None
     }
 

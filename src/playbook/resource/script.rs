@@ -12,7 +12,7 @@ pub const PRELUDE: &str = concat!(
     include_str!("apt.sh"),
     include_str!("install.sh"),
     include_str!("enter.sh"),
-    include_str!("../../facts/change_times.sh"),
+    include_str!("change_times.sh"),
     include_str!("put.sh"),
     include_str!("download.sh"),
     include_str!("apt_repository.sh"),

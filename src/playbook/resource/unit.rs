@@ -13,7 +13,7 @@ use super::{LiveQuery, Prerequisite, ResolveError, Resolver, ResourceKind, Scrip
 use crate::base::shared::Shared;
 use crate::base::shell::quote;
 use crate::facts::group_member::GroupMember;
-use crate::facts::{Fact, Facts, Needs, UnitFact, View};
+use crate::facts::{Check, Fact, Facts, Needs, UnitFact, View};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -42,7 +42,7 @@ pub struct Unit {
     pub reload_impact: Option<String>,
     /// A read-only check that must pass after a start, restart or reload.
     #[serde(default)]
-    pub healthy: Option<String>,
+    pub healthy: Option<Check>,
     /// The number of seconds within which the health check must pass.
     #[serde(default = "health_timeout", deserialize_with = "crate::base::duration::seconds")]
     pub health_timeout: u32,
@@ -254,6 +254,16 @@ impl ResourceKind for Unit {
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
         self.live.iter_mut().try_for_each(|live| live.resolve(resolver))
+    }
+
+    /// Ledgers have checks only as shell commands, which every release can read.
+    fn removal_fields(&self) -> Option<serde_json::Value> {
+        let mut unit =
+            Self { healthy: self.healthy.as_ref().map(|check| check.to_string().into()), ..self.clone() };
+        for live in &mut unit.live {
+            live.unless = None;
+        }
+        serde_json::to_value(unit).ok()
     }
 
     fn packages(&self) -> &[String] {

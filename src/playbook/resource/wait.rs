@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::change::{ActualState, Change, Fields, fields};
 use super::{Removable, RemovalPolicy, ResourceKind, Script};
 use crate::base::shell::quote;
-use crate::facts::{Fact, Facts, Needs, View};
+use crate::facts::{Check, Fact, Facts, Needs, View};
 
 /// The timeout of a single check, so that a hung check cannot block the wait indefinitely.
 const CHECK_SECONDS: u32 = 10;
@@ -17,7 +17,7 @@ pub struct Wait {
     #[serde(default)]
     pub name: String,
     /// A read-only check that succeeds if the service is healthy.
-    pub run: String,
+    pub run: Check,
     /// Whether the check only reads files, so that `drift-check` can trust its result from the
     /// sandbox.
     #[serde(default)]
@@ -59,7 +59,7 @@ impl ResourceKind for Wait {
     }
 
     fn add_needs(&self, needs: &mut Needs) {
-        needs.checks.insert(self.run.clone());
+        needs.add_check(&self.run);
     }
 
     fn desired_state(&self) -> Option<Fields> {
@@ -67,7 +67,7 @@ impl ResourceKind for Wait {
     }
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
-        match host.checks.get(&self.run) {
+        match host.checks.get(&*self.run) {
             None => ActualState::Unreadable("the health check was not run".to_owned()),
             Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
             Some(Fact::Present(0)) => ActualState::Fields(fields([("healthy", "yes")])),
@@ -79,7 +79,7 @@ impl ResourceKind for Wait {
         Self::script(&self.run, self.success_threshold, self.timeout)
     }
 
-    fn guard(&self) -> Option<(&str, Option<bool>)> {
+    fn guard(&self) -> Option<(&Check, Option<bool>)> {
         Some((&self.run, self.sandboxed))
     }
 

@@ -10,6 +10,7 @@ systemctl restart keepalived
 # Without this marker, hacluster would restart keepalived again.
 install -d -m 0700 /var/lib/hacluster
 touch /var/lib/hacluster/keepalived-restarted
-for timer in etcd-leader patroni-hand-back patroni-wake-replica; do
+systemctl --quiet enable --now hacluster-checker
+for timer in etcd-leader patroni-hand-back; do
     [ ! -e "/etc/systemd/system/$timer.timer" ] || systemctl --quiet enable --now "$timer.timer"
 done

@@ -32,11 +32,10 @@ find /run -maxdepth 1 -name '*hac*' -printf '%C@ %p\\n'
 find /run/hacluster -printf '%C@ %p\\n' 2>/dev/null || :";
 
 /// A script that runs the services of all one-minute timers now, which postpones their next run. It
-/// then prints how many timers are still due within 50 seconds. The timer that wakes replicas is
-/// always due, but its service has no private `/tmp`.
+/// then prints how many timers are still due within 50 seconds.
 const POSTPONE_TIMERS: &str = "cd /etc/systemd/system
 grep -slx OnUnitActiveSec=60 *.timer | sed s/timer$/service/ | xargs -r systemctl start || exit
-systemctl list-timers -o json | tr '}' '\n' | grep -v patroni-wake-replica | grep -o '\"next\":[0-9][0-9]*' |
+systemctl list-timers -o json | tr '}' '\n' | grep -o '\"next\":[0-9][0-9]*' |
     awk -F: -v now=$(date +%s) '$2 / 1e6 < now + 50 { due++ } END { print NR ? due + 0 : \"none listed\" }'";
 
 /// A script that makes deliberate changes, to prove that the comparison of file listings detects

@@ -59,11 +59,12 @@ pub fn passes_ssh_audit(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
 
 /// For each service: Debian's packaged unit, hacluster's unit, and the highest acceptable exposure
 /// score from `systemd-analyze security`.
-const UNITS: [(&str, &str, f64); 9] = [
+const UNITS: [(&str, &str, f64); 10] = [
     ("etcd", "etcd-patroni@.service", 5.0),
     ("etcd", "etcd-leader.service", 5.0),
     ("patroni", "patroni.service", 7.0),
     ("patroni", "patroni-wake-replica.service", 7.0),
+    ("patroni", "hacluster-checker.service", 5.0),
     ("dnsmasq", "dnsmasq.service", 7.0),
     ("keepalived", "keepalived.service", 7.0),
     ("chrony", "chrony.service", 7.0),

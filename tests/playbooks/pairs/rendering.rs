@@ -163,10 +163,10 @@ fn fields_and_text(kind: &Kind) -> (Value, Option<String>) {
         other if let Some(dynamic) = other.downcast::<PatroniConfig>() => {
             (json!({}), Some(json!(dynamic.config).to_string()))
         }
-        Kind::Command(command) => (json!({ "shell": [command.run, command.unless] }), None),
-        Kind::Assert(assert) => (json!({ "shell": [assert.check] }), None),
-        Kind::Wait(wait) => (json!({ "shell": [wait.run] }), None),
-        Kind::Unit(unit) => (json!({ "shell": [unit.healthy], "state": unit.state }), None),
+        Kind::Command(command) => (json!({ "shell": [command.run, command.unless.as_deref()] }), None),
+        Kind::Assert(assert) => (json!({ "shell": [*assert.check] }), None),
+        Kind::Wait(wait) => (json!({ "shell": [*wait.run] }), None),
+        Kind::Unit(unit) => (json!({ "shell": [unit.healthy.as_deref()], "state": unit.state }), None),
         Kind::Certificate(one) => {
             (json!({ "cert": one.cert, "key": one.key, "owner": one.owner, "group": one.group }), None)
         }

@@ -28,7 +28,9 @@ def first_needed_log(info: Json, timeline: int, history: str) -> str:
 
 
 def report(instance: Instance) -> Json:
-    current = instance.query("select pg_walfile_name(pg_current_wal_lsn())")
+    # The query fails on a standby, which has nothing to report.
+    position = "select pg_walfile_name(pg_current_wal_lsn()), system_identifier from pg_control_system()"
+    current, system_id = instance.query(position).split("|")
     # Read before the repository is listed: every earlier segment must be there.
     horizon = min([current, *instance.unarchived_segments()], key=lambda name: name[8:])
     timeline = int(current[:8], 16)
@@ -37,7 +39,7 @@ def report(instance: Instance) -> Json:
     runs = archive.list_segments(first_needed_log(archive.info, timeline, history))
     return {
         "catalog": {"info": archive.info, "runs": runs, "timelines": [{"id": timeline, "history": history}]},
-        "system_id": instance.system_id(),
+        "system_id": str(int(system_id) % 2**64),
         "timeline": timeline,
         "horizon": horizon,
         "damage": find_damage(archive),

@@ -5,6 +5,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from hacluster_clients import psql_command
 from host_agent.process import AgentError, Json, execute, run, sleep
 
 SOCKETS = "/var/run/postgresql"
@@ -48,11 +49,10 @@ class Instance:
         return self.control_data(self.data).get("Database system identifier")
 
     def query(self, sql: str, sockets: str = SOCKETS, timeout: float = 30, database: str = "postgres") -> str:
-        psql = [self.program("psql"), "-XqAtw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse"]
-        target = ["-h", sockets, "-p", str(self.port)]
+        psql = [*psql_command(self.program("psql"), self.port), "-v", "VERBOSITY=terse", "-h", sockets]
         # Unlike --dbname, PGDATABASE is never parsed as a connection string.
         options = {"PGOPTIONS": SESSION_OPTIONS, "PGCONNECT_TIMEOUT": "10", "PGDATABASE": database}
-        return run(psql + target, postgres=True, stdin=sql, env=options, timeout=timeout).strip()
+        return run(psql, postgres=True, stdin=sql, env=options, timeout=timeout).strip()
 
     def is_primary(self) -> bool:
         with contextlib.suppress(AgentError):

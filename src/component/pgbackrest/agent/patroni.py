@@ -16,6 +16,7 @@ from pathlib import Path
 
 import yaml
 
+from hacluster_clients import request_patroni
 from hacluster_node import http_request, mutual_tls, write_durably
 from host_agent.process import AgentError, Json, Progress, execute, sleep, wait_until
 
@@ -184,7 +185,7 @@ class Patroni:
     def state(self) -> Json:
         port = self.config["restapi"]["listen"].rpartition(":")[2]
         with contextlib.suppress(OSError):
-            return self._request(f"127.0.0.1:{port}", "/patroni")
+            return request_patroni(f"https://127.0.0.1:{port}/patroni", self.tls, 5)
         return {}
 
     def is_primary(self) -> bool:

@@ -10,6 +10,7 @@ pub(crate) use response::parse_fact;
 
 use crate::base::shell::quote;
 use crate::facts::services::rest::{CONNECT_SECONDS, REST_SECONDS, WRITE_STATUS};
+use crate::facts::task::Task;
 
 /// The URLs, data directory and credentials needed to probe an etcd member.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -59,21 +60,25 @@ pub struct EtcdRow {
     pub is_learner: bool,
 }
 
-/// Returns the script that probes a local member and prints one response per line. An
+/// Returns the task that probes a local member and prints one response per line. An
 /// unauthenticated read shows whether authentication is enabled, without needing a password.
-pub(crate) fn probe_script(endpoint: &EtcdEndpoint) -> String {
+pub(crate) fn probe_task(endpoint: &EtcdEndpoint) -> Task {
     let EtcdEndpoint { client_url, metrics_url, data, .. } = endpoint;
-    let (tls, data) = (curl_options(endpoint), quote(data));
+    let tls = curl_options(endpoint);
     let request = |path: &str, body: &str| {
         format!("{tls} -d {} {}", quote(body), quote(&format!("{client_url}{path}")))
     };
-    format!(
-        "{{\nif [ -d {data}/member/wal ]; then echo data; fi\nif [ -e {data}/member/rebuilt ]; then echo rebuilt; fi\ncurl -qs -m {REST_SECONDS} {WRITE_STATUS} {} --next {} --next {} --next {}\n}}",
+    let requests = format!(
+        "curl -qs -m {REST_SECONDS} {WRITE_STATUS} {} --next {} --next {} --next {}",
         quote(&format!("{metrics_url}/health")),
         request("/v3/maintenance/status", "{}"),
         request("/v3/cluster/member/list", "{}"),
         request("/v3/kv/range", r#"{"key":"AA=="}"#),
-    )
+    );
+    let mark = |test, name, line| {
+        Task::file_test(test, &format!("{data}/member/{name}")).and(&Task::print_line(line))
+    };
+    mark("-d", "wal", "data").then(&mark("-e", "rebuilt", "rebuilt")).then(&Task::shell(&requests))
 }
 
 /// Returns the curl options for a member: the timeout, the certificates, and a newline after each
@@ -107,8 +112,8 @@ mod tests {
         let endpoint = EtcdEndpoint { data: dir.path().display().to_string(), ..EtcdEndpoint::default() };
         for (subdir, data) in [("member/snap", false), ("member/wal", true)] {
             std::fs::create_dir_all(dir.path().join(subdir)).unwrap();
-            let script = format!("curl() {{ :; }}\n{}", probe_script(&endpoint));
-            let process = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+            let script = format!("sub execute {{ 0 }}\n{}", probe_task(&endpoint));
+            let process = std::process::Command::new("perl").args(["-e", &script]).output().unwrap();
             assert_eq!(parse_fact(&String::from_utf8_lossy(&process.stdout)).has_data, data, "{subdir}");
         }
     }

@@ -5,6 +5,7 @@ pub(crate) mod kubernetes;
 use crate::base::shell::quote;
 use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::rest::{REST_SECONDS, WRITE_STATUS, timeouts};
+use crate::facts::task::Task;
 
 /// The display name of the etcd cluster embedded in K3s.
 pub(crate) const K3S_ETCD: &str = "K3s etcd";
@@ -34,8 +35,8 @@ impl K3sEndpoint {
     }
 }
 
-/// Returns the script that probes etcd and then the API's `/readyz`, which responds with `ok`.
-pub(crate) fn probe_script(endpoint: &K3sEndpoint) -> String {
+/// Returns the task that probes etcd and then the API's `/readyz`, which responds with `ok`.
+pub(crate) fn probe_task(endpoint: &K3sEndpoint) -> Task {
     let K3sEndpoint { data, port, extra_paths } = endpoint;
     let tls = |name: &str| quote(&format!("{data}/server/tls/{name}"));
     let url = |path: &str| quote(&format!("https://127.0.0.1:{port}{path}"));
@@ -43,15 +44,15 @@ pub(crate) fn probe_script(endpoint: &K3sEndpoint) -> String {
     // different user agent.
     let table_options = format!(" --fail-early -A hacluster -H {}", quote(kubernetes::AS_TABLE));
     let urls: Vec<String> = std::iter::once(&"/readyz").chain(extra_paths).map(|path| url(path)).collect();
-    format!(
-        "{{\n{}\ncurl -qs -m {REST_SECONDS}{} --cacert {} --cert {} --key {} {WRITE_STATUS} {}\n}}",
-        etcd::probe_script(&endpoint.etcd()),
+    let requests = format!(
+        "curl -qs -m {REST_SECONDS}{} --cacert {} --cert {} --key {} {WRITE_STATUS} {}",
         if extra_paths.is_empty() { "" } else { &table_options },
         tls("server-ca.crt"),
         tls("client-admin.crt"),
         tls("client-admin.key"),
         urls.join(" "),
-    )
+    );
+    etcd::probe_task(&endpoint.etcd()).then(&Task::shell(&requests))
 }
 
 /// Parses the probe's output. K3s appends eight characters to a node's name to form its member

@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use crate::base::shell::quote;
 use crate::facts::services::rest::{CONNECT_SECONDS, REST_SECONDS, WRITE_STATUS, json_responses, timeouts};
+use crate::facts::task::Task;
 use crate::inventory::Tables;
 
 /// The settings needed to probe a Patroni member.
@@ -53,11 +54,11 @@ impl PatroniFact {
     }
 }
 
-/// Returns the script that queries `/patroni`, `/cluster` and `/config` over one connection.
+/// Returns the task that queries `/patroni`, `/cluster` and `/config` over one connection.
 ///
 /// If PostgreSQL does not respond, `/patroni` retries after a second or two. With `no_wait`, the
-/// script uses `/health`, which returns the same document immediately (see Patroni's `api.py`).
-pub(crate) fn probe_script(endpoint: &PatroniEndpoint, no_wait: bool) -> String {
+/// task uses `/health`, which returns the same document immediately (see Patroni's `api.py`).
+pub(crate) fn probe_task(endpoint: &PatroniEndpoint, no_wait: bool) -> Task {
     let PatroniEndpoint { url, ca, data } = endpoint;
     let request = |path: &str| {
         format!(
@@ -66,13 +67,14 @@ pub(crate) fn probe_script(endpoint: &PatroniEndpoint, no_wait: bool) -> String 
             quote(&format!("{url}{path}"))
         )
     };
-    format!(
-        "{{\nif [ -e {}/PG_VERSION ]; then echo data; fi\ncurl -q {} --next {} --next {}\n}}",
-        quote(data),
+    let requests = format!(
+        "curl -q {} --next {} --next {}",
         request(if no_wait { "/health" } else { "/patroni" }),
         request("/cluster"),
         request("/config"),
-    )
+    );
+    let has_data = Task::file_test("-e", &format!("{data}/PG_VERSION"));
+    has_data.and(&Task::print_line("data")).then(&Task::shell(&requests))
 }
 
 /// Returns the script that queries the member status of a Patroni on another host.

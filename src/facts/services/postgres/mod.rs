@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::query::probe_script;
+pub(crate) use self::query::probe_task;
 pub(crate) use self::response::parse_facts;
 pub use self::runtime_config::{ALL_SETTINGS, AccessRule, RuntimeConfig, SettingFact, SettingLine};
 use crate::facts::reading::Fact;

@@ -5,31 +5,37 @@ use std::collections::BTreeSet;
 
 use super::session::SOCKET_DIR;
 use super::{GrantKey, GrantOn, PostgresNeeds, SessionDefaultKey, runtime_config};
-use crate::base::shell::quote;
 use crate::base::sql::{argument, conninfo, literal, literals};
+use crate::facts::task::Task;
 
-/// Returns the probe script. If no server is running, the script reports just that fact. A standby
-/// reports only its role and its effective configuration.
-pub(crate) fn probe_script(needs: &PostgresNeeds, seconds: u32) -> String {
+/// Returns the task that reads the catalog and then runs `queries`. If no server is running, it reports just that fact.
+pub(crate) fn probe_task(needs: &PostgresNeeds, queries: &str) -> Task {
     let server = &needs.server;
-    format!(
-        "if [ ! -x {} ] || [ ! -S {} ]; then echo '{{\"server\": \"absent\"}}'; else\n\
-         printf %s {} | timeout -k 1 {seconds} {} 2>&1\nfi",
-        quote(&server.psql),
-        quote(&format!("{SOCKET_DIR}/.s.PGSQL.{}", server.port)),
-        quote(&statements(needs)),
-        server.psql_command("postgres", true)
-    )
+    let socket = format!("{SOCKET_DIR}/.s.PGSQL.{}", server.port);
+    let is_running = Task::file_test("-x", &server.psql).and(&Task::file_test("-S", &socket));
+    let report_absence = is_running.negated().and(&Task::print_line(r#"{"server": "absent"}"#));
+    report_absence.or(&server.psql_task().with_input(&session(needs, queries)))
 }
 
-fn statements(needs: &PostgresNeeds) -> String {
+/// A standby reports only its role and its effective configuration, but also runs `queries`.
+fn session(needs: &PostgresNeeds, queries: &str) -> String {
     let config_query =
         needs.runtime_config.as_ref().map(runtime_config::runtime_config_query).unwrap_or_default();
     let mut text = format!(
         "SELECT pg_is_in_recovery() AS hac_follows \\gset\n\\if :hac_follows\n\
-         \\echo '{{\"server\": \"follows\"}}'\n{config_query}\\quit\n\\endif\n\
-         \\echo '{{\"server\": \"leads\"}}'\n{config_query}",
+         \\echo '{{\"server\": \"follows\"}}'\n{config_query}\\else\n\
+         \\echo '{{\"server\": \"leads\"}}'\n{config_query}{}\\endif\n",
+        statements(needs)
     );
+    if !queries.is_empty() {
+        text += "SELECT current_database() <> 'postgres' AS hac_moved \\gset\n\
+                 \\if :hac_moved\n\\connect -reuse-previous=on postgres\n\\endif\n";
+    }
+    text + queries
+}
+
+fn statements(needs: &PostgresNeeds) -> String {
+    let mut text = String::new();
     if needs.elevated_privileges {
         text.push_str(runtime_config::ELEVATED_PRIVILEGES_QUERY);
     }
@@ -212,17 +218,14 @@ mod tests {
 
     #[test]
     fn an_empty_probe_still_reports_the_server_role() {
-        insta::assert_snapshot!(probe_script(&needs(), 10), @r#"
-        if [ ! -x /usr/lib/postgresql/17/bin/psql ] || [ ! -S /var/run/postgresql/.s.PGSQL.5432 ]; then echo '{"server": "absent"}'; else
-        printf %s 'SELECT pg_is_in_recovery() AS hac_follows \gset
+        insta::assert_snapshot!(session(&needs(), ""), @r#"
+        SELECT pg_is_in_recovery() AS hac_follows \gset
         \if :hac_follows
-        \echo '\''{"server": "follows"}'\''
-        \quit
+        \echo '{"server": "follows"}'
+        \else
+        \echo '{"server": "leads"}'
+        \echo '{"over": true}'
         \endif
-        \echo '\''{"server": "leads"}'\''
-        \echo '\''{"over": true}'\''
-        ' | timeout -k 1 10 setpriv --reuid=postgres --regid=postgres --init-groups --reset-env env PGOPTIONS='-c log_statement=none -c log_duration=off -c log_min_duration_statement=-1 -c log_min_duration_sample=-1 -c log_transaction_sample_rate=0 -c log_min_error_statement=panic -c track_activities=off -c pg_stat_statements.track_utility=off -c client_min_messages=warning -c client_encoding=UTF8 -c default_transaction_read_only=on -c statement_timeout=8s -c timescaledb.disable_load=on' /usr/lib/postgresql/17/bin/psql -X -q -A -t -w -v ON_ERROR_STOP=1 -h /var/run/postgresql -p 5432 -d 'dbname='\''postgres'\''' 2>&1
-        fi
         "#);
     }
 
@@ -236,8 +239,8 @@ mod tests {
         assert!(text.contains("datname = 'it''s a=b')"), "{text}");
         assert!(text.contains(r#"\connect -reuse-previous=on "dbname='it\'s a=b'""#), "{text}");
         assert!(text.contains("extname IN ('x''y');\n"), "{text}");
-        let body = probe_script(&needs, 10);
-        assert!(body.contains(r"WHERE r.rolname IN ('\''o'\'''\''Neil'\'');"), "{body}");
+        let body = probe_task(&needs, "").to_string();
+        assert!(body.contains(r"WHERE r.rolname IN (\'o\'\'Neil\');"), "{body}");
     }
 
     #[test]

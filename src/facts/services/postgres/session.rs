@@ -4,6 +4,7 @@
 use super::PostgresServer;
 use crate::base::shell::quote;
 use crate::base::sql::conninfo;
+use crate::facts::task::Task;
 
 /// The directory of PostgreSQL's Unix sockets on Debian.
 pub(super) const SOCKET_DIR: &str = "/var/run/postgresql";
@@ -26,14 +27,27 @@ impl PostgresServer {
     /// nothing.
     pub fn psql_command(&self, database: &str, is_read_only: bool) -> String {
         let access = if is_read_only { READ_ONLY_OPTIONS } else { WRITE_OPTIONS };
-        let options = format!("{NO_LOGGING_OPTIONS} -c client_encoding=UTF8 {access}");
         format!(
-            "setpriv --reuid=postgres --regid=postgres --init-groups --reset-env env PGOPTIONS={} \
-             {} -X -q -A -t -w -v ON_ERROR_STOP=1 -h {SOCKET_DIR} -p {} -d {}",
-            quote(&options),
-            quote(&self.psql),
-            quote(&self.port),
-            quote(&conninfo(database))
+            "setpriv --reuid=postgres --regid=postgres --init-groups --reset-env env PGOPTIONS={} {}",
+            quote(&session_options(access)),
+            self.psql_call(database)
         )
     }
+
+    /// Returns the read-only session of a probe, which includes psql's errors in its output.
+    pub(super) fn psql_task(&self) -> Task {
+        let psql = Task::shell(&self.psql_call("postgres"));
+        psql.with_variable("PGOPTIONS", &session_options(READ_ONLY_OPTIONS))
+            .as_user("postgres")
+            .with_error_output()
+    }
+
+    fn psql_call(&self, database: &str) -> String {
+        let (psql, port, target) = (quote(&self.psql), quote(&self.port), quote(&conninfo(database)));
+        format!("{psql} -X -q -A -t -w -v ON_ERROR_STOP=1 -h {SOCKET_DIR} -p {port} -d {target}")
+    }
+}
+
+fn session_options(access: &str) -> String {
+    format!("{NO_LOGGING_OPTIONS} -c client_encoding=UTF8 {access}")
 }

@@ -173,9 +173,9 @@ fn cluster_wide_configuration_supports_dry_run_and_rollback() {
 #[test]
 fn guard_reports_its_confined_setting() {
     let unconfined = kind(json!({ "assert": { "check": "true", "message": "no", "sandboxed": false } }));
-    assert_eq!(unconfined.manage().guard(), Some(("true", Some(false))));
+    assert_eq!(unconfined.manage().guard(), Some((&"true".to_owned().into(), Some(false))));
     let waits = kind(json!({ "wait": { "run": "true" } }));
-    assert_eq!(waits.manage().guard(), Some(("true", None)));
+    assert_eq!(waits.manage().guard(), Some((&"true".to_owned().into(), None)));
 }
 
 #[test]

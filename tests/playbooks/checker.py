@@ -1,0 +1,86 @@
+"""Tests the checker's decision about the database VIP, and its pipe together with keepalived's script."""
+
+import multiprocessing
+import os
+import subprocess
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+import hacluster_checker as checker
+
+
+class CheckerTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        checker.PIPES = checker.MARKERS = self.directory
+        checker.ROLE_RECORD = self.directory / "role"
+        checker.WATCH_SECONDS = 0
+        checker.uptime = lambda: 100.0
+
+    def decisions(self, record, successful_path, count=1, **settings):
+        checker.ROLE_RECORD.write_text(record)
+        database = checker.Database({"is_pair": False, "has_regions": False} | settings)
+        database.request = lambda path: path == successful_path
+        return [database.may_hold_vip() for _ in range(count)]
+
+    def test_patroni_decides_unless_its_callback_has_just_reported_a_demotion(self):
+        for record in ["", "x y z", "1000 on_role_change primary", "1000 on_stop primary", "1000 on_start replica"]:
+            self.assertEqual(self.decisions(record, "/primary", 3), [True] * 3, record)
+            self.assertEqual(self.decisions(record, None), [False], record)
+        for record in ["9900 on_stop primary", "9900 on_role_change replica"]:
+            self.assertEqual(self.decisions(record, "/primary"), [False], record)
+
+    def test_a_settled_replica_queries_at_every_fifth_check(self):
+        checker.ROLE_RECORD.write_text("1000 on_start replica")
+        database, requests = checker.Database({"is_pair": False, "has_regions": False}), []
+        database.request = requests.append
+        self.assertFalse(any(database.may_hold_vip() for _ in range(10)))
+        self.assertEqual(requests, ["/primary"] * 2)
+
+    def test_a_standby_leader_holds_the_vip_only_with_regions(self):
+        for has_regions in [True, False]:
+            self.assertEqual(self.decisions("", "/standby-leader", has_regions=has_regions), [has_regions])
+
+    def test_markers_hold_the_vip_until_they_expire(self):
+        for name, valid, expired in [("upgrading", 86, 84), ("continuing-alone", 71, 69)]:
+            for written, expected in [(valid, True), (expired, False)]:
+                (self.directory / name).write_text(f"{written}.00 0\n")
+                self.assertEqual(self.decisions("", None, is_pair=True), [expected], name)
+
+    def start_server(self, check):
+        server = multiprocessing.get_context("fork").Process(target=checker.serve, args=("database", "root", check))
+        checker.create_pipe(self.directory / "database", "root")
+        server.start()
+        self.addCleanup(server.kill)
+        return server
+
+    def start_script(self):
+        """A direct query of Patroni would succeed."""
+        text = os.environ["PRIMARY_CHECK"].replace("/run/hacluster-checker", str(self.directory))
+        script = subprocess.Popen(["sh", "-c", text.replace("/usr/bin/curl", "true"), "sh", "soon"])
+        self.addCleanup(script.kill)
+        return script
+
+    def test_each_request_runs_the_check_once(self):
+        self.start_server(iter([True, False, False, True]).__next__)
+        statuses = []
+        for _ in range(4):
+            statuses.append(self.start_script().wait(30))
+            time.sleep(0.2)
+        self.assertEqual(statuses, [0, 1, 1, 0])
+
+    def test_a_request_has_no_result_from_a_hung_or_dead_checker_and_survives_its_restart(self):
+        server, script = self.start_server(lambda: time.sleep(60)), self.start_script()
+        self.assertRaises(subprocess.TimeoutExpired, script.wait, 1)
+        server.kill()
+        self.assertRaises(subprocess.TimeoutExpired, script.wait, 1)
+        self.start_server(lambda: False)
+        self.assertEqual(script.wait(30), 1)
+
+    def test_patroni_is_queried_directly_until_the_checker_is_installed(self):
+        self.assertEqual(self.start_script().wait(30), 0)
+
+
+unittest.main()
