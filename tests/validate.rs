@@ -62,7 +62,7 @@ fn playbook_errors_are_reported_like_inventory_errors() {
     let utf16: Vec<u8> = MINE.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let utf32: Vec<u8> = MINE.chars().flat_map(|c| u32::from(c).to_be_bytes()).collect();
     let cases = [
-        (of(&utf32), "is encoded as UTF-32 (big endian), but TOML requires UTF-8"),
+        (of(&utf32), "is encoded as UTF-32 (big endian), but hacluster requires UTF-8"),
         (
             of(b"{\"playbook\": {}}"),
             "HAC-E001 mine.toml:1 this file looks like JSON, but a playbook must be TOML",
@@ -71,7 +71,7 @@ fn playbook_errors_are_reported_like_inventory_errors() {
             of(b"playbook:\n  name: mine\n"),
             "HAC-E001 mine.toml:1 this file looks like YAML, but a playbook must be TOML",
         ),
-        (of(&utf16), "is encoded as UTF-16 (little endian), but TOML requires UTF-8"),
+        (of(&utf16), "is encoded as UTF-16 (little endian), but hacluster requires UTF-8"),
         (changed("title =", "titel ="), "HAC-E082 mine.toml:3 unknown key `titel` | did you mean `title`?"),
         (changed("\"mine\"\non", "\"mine\non"), "HAC-E001 mine.toml:3 the string value of"),
         (

@@ -1,5 +1,6 @@
 //! Basic types and text handling that know nothing about clusters: quoting, durations, source spans and problems.
 
+pub mod hint;
 pub mod login;
 pub mod plain_file;
 pub mod format_version;
@@ -15,5 +16,6 @@ pub mod quorum;
 pub mod span;
 pub mod builtin;
 pub mod fix;
+pub mod printed_command;
 pub mod problem;
 pub(crate) mod registry;

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::base::fix::Fix;
+use crate::base::hint::{Edit, Hint};
 use crate::base::span::{Source, SourceLocation};
 
 /// The maximum number of problems reported in one run. Further problems are not counted.
@@ -39,6 +40,8 @@ pub struct Problem {
     pub help: Option<String>,
     /// The edit that `help` proposes, if the hint spells one out.
     pub fix: Option<Box<Fix>>,
+    /// The edit of a rule's hint, which becomes `fix` once the inventory has located it.
+    pub edit: Option<Box<Edit>>,
     pub labels: Vec<(Range<usize>, String)>,
     pub source: Arc<Source>,
 }
@@ -56,6 +59,7 @@ impl Problem {
             message: truncate_message(message.into()),
             help: None,
             fix: None,
+            edit: None,
             labels: vec![(span, String::new())],
             source: Arc::clone(source),
         }
@@ -92,8 +96,10 @@ impl Problem {
 
     /// Sets the hint, and discards the fix of the previous hint.
     #[must_use]
-    pub fn help(mut self, text: impl Into<String>) -> Self {
-        self.help = Some(truncate_message(text.into()));
+    pub fn help(mut self, hint: impl Into<Hint>) -> Self {
+        let Hint { text, edit } = hint.into();
+        self.help = Some(truncate_message(text));
+        self.edit = edit.map(Box::new);
         self.fix = None;
         self
     }

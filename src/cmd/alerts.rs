@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::base::duration;
 use crate::base::login::user_name;
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
 use crate::component::alertmanager::facts::{AlertList, FiringAlert, ROLE, Silence, list_query};
 use crate::component::alertmanager::operations::MonitoringNodes;
@@ -95,7 +96,7 @@ fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
     let observed = block_on(connect::observe_hosts(ui, workspace, &needs));
     let AlertList { alerts, silences } = AlertList::from_facts(&observed??.facts).ok_or_else(|| {
         Failure::new(Reason::Unreachable, "cannot list the alerts: no Alertmanager responds")
-            .hint("check `hacluster status`")
+            .hint(format!("check `{HACLUSTER} status`"))
     })?;
     alerts.iter().try_for_each(|alert| ui.json(&tagged_json("alert", alert)))?;
     silences.iter().try_for_each(|silence| ui.json(&tagged_json("silence", silence)))?;
@@ -165,7 +166,7 @@ async fn silence(ui: &Ui, workspace: &Workspace, args: &SilenceArgs) -> Result<E
     ui.json(&tagged_json("silence", &silence))?;
     let Silence { id, matchers, until, .. } = silence;
     ui.print_success(&format!("Silenced {matchers} until {until}.\n"))?;
-    ui.print(&format!("To end the silence: hacluster alerts unsilence {id}\n"))?;
+    ui.print(&format!("To end the silence: {HACLUSTER} alerts unsilence {id}\n"))?;
     Ok(Exit::Clean)
 }
 
@@ -176,7 +177,7 @@ fn check_alert_name(playbooks: &[Playbook], name: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let hint = nearest(name, names).map_or_else(
-        || "`hacluster alerts` lists the firing alerts".to_owned(),
+        || format!("`{HACLUSTER} alerts` lists the firing alerts"),
         |near| format!("did you mean {near}?"),
     );
     Err(Failure::new(Reason::Usage, format!("no alert is named {name}")).hint(hint))

@@ -11,6 +11,7 @@ use data_encoding::HEXLOWER;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::component::k3s::images::{ARCHITECTURES, Images, image_archive_name};
 use crate::inventory::product::k3s::pinned_images::{digest_reference, is_digest_reference};
 use crate::playbook::expand::Resource;
@@ -108,7 +109,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &BundleArgs) -> Result<Exit,
         ui.print(&format!("{state}  {from}{for_arch}\n"))?;
     }
     let (dir_name, count) = (dir.display(), crate::report::text::pluralize(artifacts.len(), "file"));
-    ui.print(&format!("{dir_name}: {count}. `hacluster apply` uploads the bundle to the nodes.\n"))?;
+    ui.print(&format!("{dir_name}: {count}. `{HACLUSTER} apply` uploads the bundle to the nodes.\n"))?;
     Ok(Exit::Clean)
 }
 

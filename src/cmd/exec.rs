@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use crate::base::duration::SECONDS;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
 use crate::component::app::operations::{Application, Streams};
@@ -70,8 +71,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
     });
     if has_unread_input() {
         let other = args.app.as_ref().map_or_else(
-            || "`hacluster ssh NODE`".to_owned(),
-            |app| format!("`hacluster app exec {app} COMMAND`"),
+            || format!("`{HACLUSTER} ssh NODE`"),
+            |app| format!("`{HACLUSTER} app exec {app} COMMAND`"),
         );
         ui.note(&format!("warning: `exec` does not pass standard input to the command; {other} does"));
     }

@@ -7,6 +7,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{Problem, Problems};
 use crate::base::replace::replace_file;
 use crate::base::span::Source;
@@ -52,7 +53,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, check: bool, upgrade: bool) -> Res
     let values = |text: &str| toml::from_str::<toml::Table>(text.trim_start_matches('\u{feff}')).ok();
     if values(text).is_none() {
         let failure = Failure::new(Reason::Configuration, format!("{} is not valid TOML", file.display()));
-        return Err(failure.hint("run `hacluster validate` to find the invalid value"));
+        return Err(failure.hint(format!("run `{HACLUSTER} validate` to find the invalid value")));
     }
     if values(text) != values(&new) {
         return Err(failure(file, "cannot be formatted without changing its values: nothing was written"));
@@ -77,7 +78,7 @@ fn write_formatted(ui: &Ui, file: &Path, old: &str, new: &str, check: bool) -> R
         return Ok(Exit::Clean);
     }
     if check {
-        ui.print(&format!("{} is not formatted; run `hacluster fmt`.", file.display()))?;
+        ui.print(&format!("{} is not formatted; run `{HACLUSTER} fmt`.", file.display()))?;
         return Ok(Exit::Differs);
     }
     write(file, new)?;
@@ -88,7 +89,7 @@ fn write_formatted(ui: &Ui, file: &Path, old: &str, new: &str, check: bool) -> R
 fn write_upgraded(ui: &Ui, file: &Path, text: &str, check: bool) -> Result<Exit, Failure> {
     ui.json(&json!({ "type": "layout", "file": file, "changes": true }))?;
     if check {
-        ui.print(&format!("{} uses deprecated names; run `hacluster fmt --upgrade`.", file.display()))?;
+        ui.print(&format!("{} uses deprecated names; run `{HACLUSTER} fmt --upgrade`.", file.display()))?;
         return Ok(Exit::Differs);
     }
     write(file, text)?;

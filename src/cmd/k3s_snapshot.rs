@@ -4,6 +4,7 @@
 use clap::{Args, Subcommand};
 
 use super::{apply, consent};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::pipeline::snapshot::reachability_exit;
 use crate::cmd::runtime::block_on;
@@ -61,7 +62,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &K3sSnapshotCommand) -> R
     let select = SelectArgs { target: vec!["k3s".to_owned()], ..SelectArgs::default() };
     let rejoin = ApplyArgs { auto_approve: true, no_diff: true, select, ..ApplyArgs::default() };
     apply::run(ui, globals, &rejoin).map_err(|failure| {
-        failure.hint("the snapshot is restored; run `hacluster apply` to join the other servers")
+        failure.hint(format!("the snapshot is restored; run `{HACLUSTER} apply` to join the other servers"))
     })
 }
 
@@ -131,7 +132,7 @@ fn show_plan(ui: &Ui, snapshot: &SnapshotFile, kept_path: &str) -> Result<(), Fa
          All later changes to Kubernetes objects are lost, and the API is unavailable during the restore.\n\
          All pods are restarted, so applications are unavailable until their nodes have rejoined.\n\
          Each server keeps its previous data in {kept_path}.\n\
-         The changes in `hacluster plan --target k3s` are also applied.\n",
+         The changes in `{HACLUSTER} plan --target k3s` are also applied.\n",
         snapshot.name,
         snapshot.created_text(),
         snapshot.host,

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::json;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::replace_file;
 use crate::cmd::runtime::block_on;
 use crate::component::k3s::kubeconfig::{PATH, for_remote_use};
@@ -77,7 +78,9 @@ fn build_kubeconfig(
     };
     let Some((address, config)) = servers.iter().find_map(server_config) else {
         let message = format!("no reachable K3s server has {PATH}");
-        return Err(Failure::new(Reason::Usage, message).hint("run `hacluster apply` to install K3s"));
+        return Err(
+            Failure::new(Reason::Usage, message).hint(format!("run `{HACLUSTER} apply` to install K3s"))
+        );
     };
     let address = inventory.vip.kubernetes.unwrap_or(address);
     let url = format!("https://{address}:{}", inventory.k3s.port);

@@ -60,6 +60,8 @@ pub(crate) mod tests;
 
 use std::ffi::OsString;
 
+use crate::base::printed_command::Invocation;
+use crate::base::printed_command::complete_commands;
 use crate::base::problem::Problem;
 use crate::cmd::cli::{Cli, Command, is_json_requested, upgrade_arguments};
 use crate::cmd::node::args::NodeCommand;
@@ -93,7 +95,8 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     if cli.globals.debug {
         debug_log::enable();
     }
-    let ui = Ui::new(ui_options(&cli.globals)).with_inventory_option(inventory_option(&cli.globals));
+    select_inventory(&cli.globals);
+    let ui = Ui::new(ui_options(&cli.globals));
     for message in &deprecated {
         crate::workspace::deprecations::print_for_argument(&ui, message);
     }
@@ -112,11 +115,13 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     result.inspect_err(|failure| print_failure(&ui, failure)).unwrap_or_else(|failure| failure.exit())
 }
 
-/// Returns the `--file` option, unless a command without it would read the same inventory.
-fn inventory_option(globals: &Globals) -> Option<String> {
+/// Makes printed commands name the inventory, unless it is the default.
+fn select_inventory(globals: &Globals) {
     let default = std::env::var_os("HACLUSTER_FILE").unwrap_or_else(|| "cluster.toml".into());
     let is_default = std::path::absolute(&globals.file).ok() == std::path::absolute(default).ok();
-    (!is_default).then(|| format!("--file {}", crate::base::shell::quote(&globals.file.to_string_lossy())))
+    if !is_default {
+        Invocation::select_inventory(&globals.file.to_string_lossy());
+    }
 }
 
 fn ui_options(globals: &Globals) -> UiOptions {
@@ -201,14 +206,14 @@ fn print_failure(ui: &Ui, failure: &Failure) {
         return;
     }
     let complete_help = |problem: &Problem| Problem {
-        help: problem.help.as_deref().map(|help| ui.complete_commands(help)),
+        help: problem.help.as_deref().map(complete_commands),
         ..problem.clone()
     };
     let completed = Failure {
         reason: failure.reason,
-        message: ui.complete_commands(&failure.message),
+        message: complete_commands(&failure.message),
         problems: failure.problems.iter().map(complete_help).collect(),
-        hints: failure.hints.iter().map(|hint| ui.complete_commands(hint)).collect(),
+        hints: failure.hints.iter().map(|hint| complete_commands(hint)).collect(),
     };
     ui.print_error(&completed.text(ui.error_paint()));
 }

@@ -2,6 +2,7 @@
 
 use clap::Args;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::wildcard;
 use crate::inventory::nearest;
 use crate::playbook::expand::Output;
@@ -59,7 +60,7 @@ fn select<'a, 'p>(all: &'a [Output<'p>], patterns: &[String]) -> Result<Vec<&'a 
     if let Some(unknown) = patterns.iter().find(is_unknown) {
         let hint = match nearest(unknown, all.iter().map(|output| output.name.as_str())) {
             Some(near) => format!("did you mean {near}?"),
-            None => "list all outputs with `hacluster output`".to_owned(),
+            None => format!("list all outputs with `{HACLUSTER} output`"),
         };
         return Err(Failure::new(Reason::Usage, format!("no output matches {unknown}")).hint(hint));
     }
@@ -120,7 +121,7 @@ fn check_complete(rows: &[OutputRow<'_>]) -> Result<(), Failure> {
     let subject = if secret == CA_SECRET_NAME { "the CA".to_owned() } else { format!("the secret {secret}") };
     let message = format!("cannot print {name}: {subject} has no value yet");
     Err(Failure::new(Reason::Secrets, message)
-        .hint("`hacluster plan` generates the missing secrets of the inventory"))
+        .hint(format!("`{HACLUSTER} plan` generates the missing secrets of the inventory")))
 }
 
 fn format_rows(rows: &[OutputRow<'_>], args: &OutputArgs) -> Result<String, Failure> {

@@ -6,6 +6,7 @@ use std::time::Instant;
 use clap::Args;
 
 use super::{html_file, validate};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::pipeline::describe::PlanReportBuilder;
 use crate::cmd::pipeline::snapshot::SnapshotOptions;
 use crate::cmd::pipeline::{ownership, saved, snapshot};
@@ -110,7 +111,7 @@ fn describe_written_files(args: &PlanArgs) -> String {
     let page = |path: &PathBuf| format!("Wrote the HTML report to {}.\n", path.display());
     let plan = |path: &PathBuf| {
         let argument = crate::base::shell::quote(&path.to_string_lossy());
-        format!("Saved the plan to {}. Apply it with `hacluster apply {argument}`.\n", path.display())
+        format!("Saved the plan to {}. Apply it with `{HACLUSTER} apply {argument}`.\n", path.display())
     };
     args.html.iter().map(page).chain(args.out.iter().map(plan)).collect()
 }

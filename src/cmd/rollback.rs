@@ -3,6 +3,7 @@
 use clap::Args;
 
 use super::{apply, consent, node};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::replace_file;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::exec::PastRun;
@@ -38,7 +39,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> R
     let target = run.map_or_else(|| before_last_change(&past), |run| find_run(&past, run))?;
     ui.print(&format!("Rolling back to the inventory of run {}.\n", target.run))?;
     if !target.failed.is_empty() || target.seconds.is_none() {
-        ui.note("That run did not complete. To choose another run, see `hacluster history`.");
+        ui.note(&format!("That run did not complete. To choose another run, see `{HACLUSTER} history`."));
     }
     if target.text != *current {
         let file_name = file.display();
@@ -68,7 +69,7 @@ fn check_single_file(inventory: &Inventory) -> Result<(), Failure> {
     let Some(base) = inventory.base() else { return Ok(()) };
     let message = format!("cannot roll back {}: it extends {}", inventory.source().name, base.name);
     Err(Failure::new(Reason::Usage, message)
-        .hint("revert the change in git and run `hacluster apply`; `hacluster history` shows the commit of each run"))
+        .hint(format!("revert the change in git and run `{HACLUSTER} apply`; `{HACLUSTER} history` shows the commit of each run")))
 }
 
 fn find_run<'a>(past: &'a [PastRun], run: &str) -> Result<&'a PastRun, Failure> {
@@ -90,7 +91,7 @@ fn before_last_change(past: &[PastRun]) -> Result<&PastRun, Failure> {
         not_found(
             "nothing to roll back: no earlier run on this machine applied different settings".to_owned(),
         )
-        .hint(format!("to discard edits that were not applied, run `hacluster rollback {}`", last.run))
+        .hint(format!("to discard edits that were not applied, run `{HACLUSTER} rollback {}`", last.run))
     })
 }
 
@@ -104,7 +105,7 @@ fn has_same_settings(one: &str, other: &str) -> bool {
 
 fn not_found(message: String) -> Failure {
     Failure::new(Reason::Usage, message)
-        .hint("`hacluster history` lists the runs; git may have older versions of the inventory")
+        .hint(format!("`{HACLUSTER} history` lists the runs; git may have older versions of the inventory"))
 }
 
 #[cfg(test)]

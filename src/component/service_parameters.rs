@@ -5,6 +5,7 @@
 
 use serde_json::{Map, Value as Json};
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::component::postgres::checks::parameters::problem_at_key;
 use crate::inventory::product::native_settings::known_settings;
@@ -69,12 +70,12 @@ fn check(
     Some(problem.help(format!("write {expected}")))
 }
 
-fn unknown_name_hint(table: &str, name: &str) -> String {
+fn unknown_name_hint(table: &str, name: &str) -> Hint {
     if let Some(near) = nearest(name, known_settings(table).map(|(known, _)| known)) {
-        return format!("did you mean {near:?}?");
+        return Hint::replace("did you mean", format!("{near:?}")).then("?");
     }
     let settable = known_settings(table).filter(|(_, kind)| *kind != "managed" && !kind.starts_with("key:"));
-    format!("supported settings: {}", settable.map(|(known, _)| known).collect::<Vec<_>>().join(", "))
+    format!("supported settings: {}", settable.map(|(known, _)| known).collect::<Vec<_>>().join(", ")).into()
 }
 
 /// Returns a description of the values of type `kind`, if `value` is not such a value.

@@ -1,5 +1,6 @@
 //! Errors that abort a run, as opposed to failures of individual steps.
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problems;
 use crate::facts::LockHolder;
 use crate::plan::OutdatedSecrets;
@@ -7,7 +8,7 @@ use crate::plan::OutdatedSecrets;
 /// The error for a host whose lock is held by another run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{host}: another hacluster run holds the lock ({holder}); it is released when that run ends, or 30 s after its machine becomes unreachable; check with `hacluster lock status`"
+    "{host}: another hacluster run holds the lock ({holder}); it is released when that run ends, or 30 s after its machine becomes unreachable; check with `{HACLUSTER} lock status`"
 )]
 pub struct LockConflict {
     pub host: String,
@@ -34,7 +35,7 @@ pub enum ApplyError {
     Journal(#[from] std::io::Error),
     /// The hosts changed between planning and locking. Holds the id of an affected resource.
     #[error(
-        "the nodes have changed since the plan was shown ({0}); nothing was changed, run `hacluster apply` again"
+        "the nodes have changed since the plan was shown ({0}); nothing was changed, run `{HACLUSTER} apply` again"
     )]
     StalePlan(String),
     /// The hosts report more than one cluster.

@@ -4,6 +4,7 @@ use super::catalog::Catalog;
 use super::foreign::rules::{self, normalize};
 use super::schema::Schema;
 use super::suggest::intended_key;
+use crate::base::printed_command::HACLUSTER;
 use crate::secrets::redact::toml_text::{LiteralSecret, redact_toml};
 
 impl LiteralSecret {
@@ -16,18 +17,19 @@ impl LiteralSecret {
         if self.table.split('.').next() == Some("app") && !self.key.contains(char::is_lowercase) {
             let name = self.key.to_lowercase().replace('_', "-");
             return format!(
-                "write {} = \"secret://{name}\", and store the value with `hacluster secrets set {name}`",
+                "write {} = \"secret://{name}\", and store the value with `{HACLUSTER} secrets set {name}`",
                 self.key
             );
         }
         if self.key == "secrets" && matches!(self.table.as_str(), "app" | "compose") {
-            return "write secrets = { VARIABLE = \"secret://name\" }, and store the value with \
-                    `hacluster secrets set name`"
-                .to_owned();
+            return format!(
+                "write secrets = {{ VARIABLE = \"secret://name\" }}, and store the value with \
+                    `{HACLUSTER} secrets set name`"
+            );
         }
         if schema.keys(&self.table).iter().any(|key| key.name == self.key && key.expects.contains("://")) {
             return format!(
-                "write {} = \"secret://name\"; store the value with `hacluster secrets set name`",
+                "write {} = \"secret://name\"; store the value with `{HACLUSTER} secrets set name`",
                 self.key
             );
         }
@@ -37,7 +39,7 @@ impl LiteralSecret {
             keys.iter().find(|key| Some(key.name) == intended && key.expects.contains("secret://"))
         {
             return format!(
-                "replace the line with {} = \"secret://name\"; store the value with `hacluster secrets set name`",
+                "replace the line with {} = \"secret://name\"; store the value with `{HACLUSTER} secrets set name`",
                 key.name
             );
         }
@@ -46,7 +48,7 @@ impl LiteralSecret {
         if let Some(reason) = removal.and_then(|rule| rule.note) {
             return format!("remove the secret and its key: {reason}");
         }
-        "remove the secret; hacluster generates its own, which you manage with `hacluster secrets`".to_owned()
+        format!("remove the secret; hacluster generates its own, which you manage with `{HACLUSTER} secrets`")
     }
 }
 

@@ -7,6 +7,7 @@ use super::catalog::Catalog;
 use super::document;
 use super::file::Inventory;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{Problem, Problems, Severity};
 
 /// Reads an inventory that may have errors. Returns the readable part, which holds the warnings, and all
@@ -26,7 +27,7 @@ pub fn examine_skipping(
         Ok(bytes) => split_warnings(document::read(&name, &bytes, catalog, skipped)),
         Err(error) => {
             let problem = Problem::unread(name, &error)
-                .help("create an inventory with `hacluster init`, or select one with --file FILE");
+                .help(format!("create an inventory with `{HACLUSTER} init`, or select one with --file FILE"));
             (None, vec![problem])
         }
     }

@@ -3,6 +3,7 @@
 use super::foreign::rules::{self, normalize};
 use super::key::{Key, join_path};
 use super::schema::Schema;
+use crate::base::hint::Hint;
 
 /// The maximum number of names that a hint lists.
 const MAX_LISTED: usize = 6;
@@ -44,17 +45,18 @@ pub fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&
 
 /// Returns the hint for a reference to `word`, which is not one of the `known` names. `advice` describes how to
 /// create the missing object.
-pub(crate) fn existing_names(word: &str, known: &[&str], advice: &str) -> String {
+pub(crate) fn existing_names(word: &str, known: &[&str], advice: impl Into<Hint>) -> Hint {
+    let advice = advice.into();
     if let Some(near) = nearest(word, known.iter().copied()).filter(|_| !word.is_empty()) {
-        return format!("did you mean {near:?}?");
+        return Hint::replace("did you mean", format!("{near:?}")).then("?");
     }
     let is_related =
         |name: &str| name.len().min(word.len()) > 2 && (name.contains(word) || word.contains(name));
     if let Some(related) = known.iter().copied().find(|name| is_related(name)) {
-        return format!("did you mean {related:?}? Otherwise, {advice}");
+        return Hint::replace("did you mean", format!("{related:?}")).then("? Otherwise, ").then(advice.text);
     }
     let names: Vec<String> = known.iter().take(MAX_LISTED).map(|name| format!("{name:?}")).collect();
-    if names.is_empty() { advice.to_owned() } else { format!("use {}, or {advice}", names.join(" or ")) }
+    if names.is_empty() { advice } else { format!("use {}, or {}", names.join(" or "), advice.text).into() }
 }
 
 /// Returns true if `word` is a misspelling of `key`.

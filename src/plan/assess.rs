@@ -12,14 +12,10 @@ use crate::playbook::Once;
 use crate::playbook::expand::Resource;
 use crate::playbook::render::Renderer;
 use crate::playbook::resource::{
-    ActualState, Change, FieldChange, Fields, Kind, OnChange, ResolveError, Unit, parse_pending_action,
-    parse_pending_reason,
+    ActualState, Change, FieldChange, Fields, Kind, OnChange, PendingAction, ResolveError, ServiceAction,
+    Unit,
 };
 use crate::secrets::Secrets;
-
-/// The prefix of the target value of a pending restart or reload. The change that causes the
-/// restart or reload follows it.
-pub const CURRENT_AFTER_PREFIX: &str = "current, after ";
 
 /// The inputs for assessing resources, apart from the observed state.
 #[derive(Debug, Clone, Copy)]
@@ -176,15 +172,15 @@ impl Assessment {
         want
     }
 
-    /// Returns the field that describes a restart or reload that is already pending, or that
+    /// Returns the restart or reload that is already pending, or that
     /// earlier changes in the plan will require.
-    pub fn pending_action(&self) -> Option<&FieldChange> {
-        self.change.fields().iter().find(|field| field.name == Unit::CONFIGURATION)
+    pub fn pending_action(&self) -> Option<PendingAction<'_>> {
+        PendingAction::among(self.change.fields())
     }
 
     /// Returns whether the pending action is a restart.
     pub(crate) fn has_pending_restart(&self) -> bool {
-        self.pending_action().is_some_and(|field| parse_pending_action(&field.from) == Some("restart"))
+        self.pending_action().is_some_and(PendingAction::is_restart)
     }
 
     /// Adds the restart or reload (`action`) that the change `source` will require.
@@ -192,22 +188,17 @@ impl Assessment {
     /// Nothing is added if the unit is about to be started, is removed, or has a change that is on
     /// hold. A pending restart also covers a reload, and a pending restart with a known reason
     /// keeps that reason.
-    pub(crate) fn add_pending_action(&mut self, action: &str, source: &str) {
+    pub(crate) fn add_pending_action(&mut self, action: ServiceAction, source: &str) {
         let starts = self.change.new_value("state").is_some() || self.change.new_value("masked").is_some();
         let takes_precedence =
-            |field: &FieldChange| action == "reload" || parse_pending_reason(&field.from).is_some();
+            |pending: PendingAction<'_>| action == ServiceAction::Reload || pending.reason.is_some();
         let is_covered = self.has_pending_restart() && self.pending_action().is_some_and(takes_precedence);
         if starts || is_covered || self.change == Change::Remove || self.change.blocked_reason().is_some() {
             return;
         }
-        let row = FieldChange {
-            name: Unit::CONFIGURATION.to_owned(),
-            from: format!("owes a {action}"),
-            to: format!("{CURRENT_AFTER_PREFIX}{source}"),
-        };
         let mut rows: Vec<FieldChange> =
             self.change.fields().iter().filter(|f| f.name != Unit::CONFIGURATION).cloned().collect();
-        rows.push(row);
+        rows.push(action.after_change(source));
         self.change = Change::Update(rows);
     }
 }

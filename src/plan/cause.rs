@@ -3,7 +3,9 @@
 
 use super::Assessment;
 use crate::plan::ledger::Ledger;
-use crate::playbook::resource::{Change, FieldChange, Fields, Kind, LIVE_FIELDS, Unit, is_sensitive_field};
+use crate::playbook::resource::{
+    Change, FieldChange, Fields, Kind, LIVE_FIELDS, PendingAction, Unit, is_sensitive_field,
+};
 
 /// The reason given for a resource that has never been applied to its host.
 pub const FIRST_APPLY_REASON: &str = "not applied here yet";
@@ -58,7 +60,8 @@ pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeC
 /// hash) that was never recorded. A pending restart or reload is not a difference.
 fn differs_from_applied(last: &Fields, other: &Fields) -> bool {
     let is_pending_action = |name: &String| {
-        name == Unit::CONFIGURATION && other.get(name).is_some_and(|value| value.starts_with("owes a "))
+        name == Unit::CONFIGURATION
+            && other.get(name).is_some_and(|value| PendingAction::from_field(value).is_some())
     };
     last.iter().any(|(name, value)| other.get(name) != Some(value) && !is_pending_action(name))
         || other.keys().any(|name| is_sensitive_field(name) && !last.contains_key(name))

@@ -7,7 +7,7 @@ use crate::facts::View;
 use crate::plan::RESTART_PREDICTOR;
 use crate::playbook::expand::Resource;
 use crate::playbook::group::{Formation, GroupId};
-use crate::playbook::resource::{Change, Kind, parse_pending_action};
+use crate::playbook::resource::{Change, Kind, ServiceAction};
 
 /// Returns sentences that describe the plan's effects, such as groups that are formed, restarted or
 /// lose members, package updates, and reloads.
@@ -16,11 +16,8 @@ pub fn describe_effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec
     let mut reloads = 0;
     for assessment in plan.changes() {
         let resource = &resources[assessment.index];
-        let has_pending_reload = || {
-            assessment
-                .pending_action()
-                .is_some_and(|field| parse_pending_action(&field.from) == Some("reload"))
-        };
+        let has_pending_reload =
+            || assessment.pending_action().is_some_and(|pending| pending.action == ServiceAction::Reload);
         if matches!(assessment.kind, Kind::Unit(_)) && has_pending_reload() {
             reloads += 1;
         }
@@ -61,10 +58,10 @@ fn describe_client_impact(plan: &Plan, resources: &[Resource]) -> Vec<String> {
         if assessment.change.new_value("state").is_some() {
             continue;
         }
-        let (verb, impact) = match assessment.pending_action().and_then(|f| parse_pending_action(&f.from)) {
-            Some("restart") => ("restarts", &unit.restart_impact),
-            Some("reload") => ("reloads", &unit.reload_impact),
-            _ => continue,
+        let (verb, impact) = match assessment.pending_action().map(|pending| pending.action) {
+            Some(ServiceAction::Restart) => ("restarts", &unit.restart_impact),
+            Some(ServiceAction::Reload) => ("reloads", &unit.reload_impact),
+            None => continue,
         };
         if let Some(impact) = impact {
             let key = (unit.full_name(), verb, impact.as_str(), resources[assessment.index].serial);

@@ -39,7 +39,7 @@ pub mod prune;
 
 use std::collections::BTreeMap;
 
-pub use assess::{Assessment, CURRENT_AFTER_PREFIX, ForeignStatus, Planner};
+pub use assess::{Assessment, ForeignStatus, Planner};
 pub use cause::{ChangeCause, FIRST_APPLY_REASON, change_cause, change_reason, drifted_fields};
 pub use effects::describe_effects;
 pub use exclusion::ExcludedChanges;

@@ -6,8 +6,8 @@ use super::{Assessment, Plan};
 use crate::facts::View;
 use crate::playbook::expand::Resource;
 use crate::playbook::group::GroupId;
-use crate::playbook::resource::package_update::parse_updated_package;
-use crate::playbook::resource::{Change, FieldChange, Kind, Package, parse_pending_reason};
+use crate::playbook::resource::ServiceAction;
+use crate::playbook::resource::{Change, FieldChange, Kind, Package};
 
 /// Adds a pending restart to a server if one of its packages changes. `before` holds the earlier
 /// changes of the plan; only those on the same host count.
@@ -26,22 +26,20 @@ pub(super) fn add_restart_for_update<'a>(
         _ => false,
     };
     if let Some(id) = before.filter(is_on_same_host).find(changes_package).map(|a| a.id.clone()) {
-        assessment.add_pending_action("restart", &id);
+        assessment.add_pending_action(ServiceAction::Restart, &id);
     }
 }
 
 /// Returns the name of the package whose update causes the assessment's pending restart.
 fn updated_package(assessment: &Assessment) -> Option<&str> {
-    let field = assessment.pending_action()?;
-    let planned = field.to.split_once("/package:").map(|(_, name)| name);
-    planned.or_else(|| parse_updated_package(parse_pending_reason(&field.from)?))
+    assessment.pending_action()?.updated_package()
 }
 
 /// Returns whether a restart is required regardless of changed settings, for example because a
 /// package is updated or the server was started manually.
 pub(crate) fn has_unconditional_restart(assessment: &Assessment) -> bool {
     updated_package(assessment).is_some()
-        || assessment.pending_action().is_some_and(|field| parse_pending_reason(&field.from).is_some())
+        || assessment.pending_action().is_some_and(|pending| pending.reason.is_some())
 }
 
 /// Returns a suffix such as " for an update of etcd-server", or an empty string if no package

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::facts::{Fact, Facts};
 use crate::plan::ledger::Ledger;
+use crate::playbook::resource::ServiceAction;
 use crate::playbook::resource::{FieldChange, Fields, Kind};
 use crate::secrets::Secrets;
 use crate::secrets::secret::Secret;
@@ -196,7 +197,7 @@ fn saved_plan_lists_resources_that_changed_since_saving() {
     assert_eq!(stale_ids(vec![later.clone(), with_change(&now, update("masked"))], &[]), ["a/unit:a"]);
     // A pending restart is caused by steps of the same plan, so it does not make the plan stale.
     let mut restarting = now.clone();
-    restarting.add_pending_action("restart", "/a");
+    restarting.add_pending_action(ServiceAction::Restart, "/a");
     assert_eq!(stale_ids(vec![later, restarting], &[]), [""; 0]);
     assert_eq!(stale_ids(vec![now.clone()], &["a/group:a"]), [""; 0]);
     assert_eq!(stale_ids(vec![now], &[]), ["a/group:a"]);

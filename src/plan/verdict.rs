@@ -2,7 +2,7 @@
 
 use super::{Assessment, ChangeCause, change_cause, drifted_fields};
 use crate::plan::ledger::Ledger;
-use crate::playbook::resource::{Change, FieldChange, Unit};
+use crate::playbook::resource::{Change, FieldChange, PendingAction};
 
 /// The `drift-check` result for one assessment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,8 +26,7 @@ pub fn drift_verdict(assessment: &Assessment, ledger: Option<&Ledger>) -> DriftV
         _ if assessment.lacks_secrets => return verdict_without_secrets(assessment, ledger),
         _ => {}
     }
-    let is_pending_action =
-        |field: &FieldChange| field.name == Unit::CONFIGURATION && field.from.starts_with("owes a ");
+    let is_pending_action = |field: &FieldChange| PendingAction::of(field).is_some();
     match &assessment.change {
         Change::None => return DriftVerdict::InSync,
         Change::Update(fields) if fields.iter().all(is_pending_action) => return DriftVerdict::InSync,
@@ -58,7 +57,7 @@ fn verdict_without_secrets(assessment: &Assessment, ledger: Option<&Ledger>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::playbook::resource::{Fields, File, Kind};
+    use crate::playbook::resource::{Fields, File, Kind, Unit};
 
     const ID: &str = "n1/file:/etc/a";
 

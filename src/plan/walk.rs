@@ -176,12 +176,12 @@ impl PlanWalk<'_> {
         });
         // A restart takes precedence over a reload, because a restart also loads the new configuration.
         let Some((action, from)) = notifiers.min_by_key(|(action, _)| *action as u8) else { return };
-        let Some(action_name) = action.action_name() else { return };
+        let Some(action) = action.action() else { return };
         // Withdraw a refusal if the unit's configuration is about to change. Whether an unmanaged file
         // still overrides a setting is known only after the managed file is written.
         if matches!(assessment.change, Change::Refused(_)) {
             assessment.change = Change::None;
         }
-        assessment.add_pending_action(action_name, &from);
+        assessment.add_pending_action(action, &from);
     }
 }

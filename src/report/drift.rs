@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use super::plan::tagged_json;
 use super::plan_entry::color_diff_line;
 use super::sanitize::sanitize_line;
-use super::stored_terms::display_clause;
 use super::text::{group_in_order, indented, pluralize, push_line};
 use super::ui::OutputStyle;
+use crate::base::printed_command::{HACLUSTER, complete_commands};
 use crate::plan::Unreachable;
 
 /// A resource that differs from what was applied or from what is configured.
@@ -19,6 +19,9 @@ pub struct DriftFinding {
     pub host: String,
     /// The differences, one clause each, such as `mode is 0600, was applied as 0640`.
     pub what: Vec<String>,
+    /// The same clauses in the terms for display, if they describe stored fields.
+    #[serde(skip)]
+    pub displayed: Option<Vec<String>>,
     /// The cause of the differences, or an empty string if it is unknown.
     pub why: String,
     /// The diff with which `apply` would restore a file.
@@ -93,9 +96,12 @@ impl DriftReport {
             text.push('\n');
         }
         if !self.unhealthy.is_empty() {
-            push_line(&mut text, &paint.red("Unhealthy: run `hacluster status` for details"));
+            push_line(&mut text, &paint.red(&format!("Unhealthy: run `{HACLUSTER} status` for details")));
             for problem in &self.unhealthy {
-                push_line(&mut text, &paint.wrap(&format!("  {}", sanitize_line(problem))));
+                push_line(
+                    &mut text,
+                    &paint.wrap(&format!("  {}", sanitize_line(&complete_commands(problem)))),
+                );
             }
             text.push('\n');
         }
@@ -154,8 +160,13 @@ impl DriftFinding {
 
     fn text(&self, mut hosts: Vec<&str>, paint: OutputStyle) -> String {
         hosts.sort_unstable();
-        let what: Vec<String> =
-            self.what.iter().map(|clause| display_clause(&sanitize_line(clause))).collect();
+        let what: Vec<String> = self
+            .displayed
+            .as_ref()
+            .unwrap_or(&self.what)
+            .iter()
+            .map(|clause| sanitize_line(clause))
+            .collect();
         let what = if what.is_empty() { String::new() } else { format!(": {}", what.join("; ")) };
         let why = sanitize_line(&self.why);
         let why = if why.is_empty() { why } else { paint.dim(&format!(" ({why})")) };
@@ -180,6 +191,7 @@ mod tests {
             host: host.to_owned(),
             what,
             why: why.to_owned(),
+            displayed: None,
             diff: None,
         }
     }
@@ -192,7 +204,7 @@ mod tests {
                 finding("n2", "file:/etc/a", "its content was edited", ""),
                 finding("n1", "file:/etc/a", "its content was edited", ""),
             ],
-            pending: vec![finding("n1", "unit:b.service", "owes a restart", "an apply was cut")],
+            pending: vec![finding("n1", "unit:b.service", "pending restart", "an apply was cut")],
             unreadable: vec![finding("n1", "unit:c.service", "", "systemctl did not\u{1b}[2J answer")],
             unreachable: vec![("n3".into(), "n3: no route\nlook at it".to_owned().into())],
             hosts: 2,

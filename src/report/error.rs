@@ -12,7 +12,7 @@ use crate::report::problems;
 use crate::report::sanitize::sanitize_text;
 use crate::report::text::push_line;
 use crate::report::ui::OutputStyle;
-use crate::secrets::{RECOVER_HINT, SecretsError};
+use crate::secrets::{SecretsError, recover_hint};
 
 /// The exit status of a command. If several apply, the variant that is declared later takes
 /// precedence.
@@ -215,7 +215,7 @@ impl From<UnmatchedPattern> for Failure {
 
 impl From<OutdatedSecrets> for Failure {
     fn from(outdated: OutdatedSecrets) -> Self {
-        Self::new(Reason::Secrets, outdated.to_string()).hint(outdated.hint()).hint(RECOVER_HINT)
+        Self::new(Reason::Secrets, outdated.to_string()).hint(outdated.hint()).hint(recover_hint())
     }
 }
 

@@ -3,10 +3,13 @@
 use super::plan::PlanReport;
 use super::sanitize::sanitize_line;
 use super::ui::OutputStyle;
+use crate::base::printed_command::{HACLUSTER, static_message};
 
 /// The maximum size of the comment. GitHub accepts 65,536 characters.
 const MAX_BYTES: usize = 60_000;
-const TRUNCATION_NOTE: &str = "\n... truncated; run `hacluster plan` to see the rest\n";
+fn truncation_note() -> &'static str {
+    static_message!("\n... truncated; run `{HACLUSTER} plan` to see the rest\n")
+}
 
 impl PlanReport {
     /// Renders the totals, the notes and the overview table, followed by the full plan in a collapsed section.
@@ -53,7 +56,7 @@ fn code_block(text: &str, max_bytes: usize) -> String {
     let text = text.trim_start_matches('\n');
     let line_ends = text.match_indices('\n').map(|(at, _)| at + 1);
     let shown = &text[..line_ends.take_while(|end| *end <= max_bytes).last().unwrap_or(0)];
-    let note = if shown.len() < text.len() { TRUNCATION_NOTE } else { "" };
+    let note = if shown.len() < text.len() { truncation_note() } else { "" };
     let longest_run = shown.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     let fence = "`".repeat(longest_run.max(2) + 1);
     format!("{fence}text\n{shown}{note}{fence}\n")
@@ -67,6 +70,6 @@ mod tests {
     fn text_cannot_leave_its_cell_or_block() {
         assert_eq!(escape("a|b\n<img> [x](y) `z`"), r"a\|b \<img\> \[x\](y) \`z\`");
         assert_eq!(code_block("a\n```\n", 100), "````text\na\n```\n````\n");
-        assert_eq!(code_block("ä\nö\n", 4), format!("```text\nä\n{TRUNCATION_NOTE}```\n"));
+        assert_eq!(code_block("ä\nö\n", 4), format!("```text\nä\n{}```\n", truncation_note()));
     }
 }

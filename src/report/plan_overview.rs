@@ -7,7 +7,7 @@ use super::sanitize::sanitize_line;
 use super::table::format_table;
 use super::text::group_in_order;
 use super::ui::OutputStyle;
-use crate::playbook::resource::parse_pending_action;
+use crate::playbook::resource::{PendingAction, ServiceAction};
 
 /// The maximum number of changes that a row lists by name. More changes are only counted.
 const MAX_NAMED_CHANGES: usize = 2;
@@ -89,14 +89,13 @@ impl<'a> OverviewRow<'a> {
 impl PlannedAction {
     /// Returns the verb for the action's effect on its service: "restarts", "reloads" or "stops".
     fn service_effect(&self) -> Option<&'static str> {
-        let is_pending = |action_name: &str| {
-            self.fields.iter().any(|field| parse_pending_action(&field.from) == Some(action_name))
-        };
+        let is_pending =
+            |action| PendingAction::among(&self.fields).is_some_and(|pending| pending.action == action);
         match self.sign {
             ActionKind::Restart => Some("restarts"),
             ActionKind::Reload => Some("reloads"),
-            ActionKind::Change if is_pending("restart") => Some("restarts"),
-            ActionKind::Change if is_pending("reload") => Some("reloads"),
+            ActionKind::Change if is_pending(ServiceAction::Restart) => Some("restarts"),
+            ActionKind::Change if is_pending(ServiceAction::Reload) => Some("reloads"),
             ActionKind::Remove if self.label.starts_with(UNIT_PREFIX) => Some("stops"),
             _ => None,
         }

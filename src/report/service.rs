@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use super::text::group_in_order;
 use crate::facts::Health;
 
 /// The maximum line width, which is that of a standard terminal.
@@ -23,6 +24,8 @@ pub struct ServiceStatus {
     pub health: Health,
     /// The phrase that follows the service's name in a sentence, such as `is failed`.
     pub state: String,
+    #[serde(skip)]
+    pub has_timed_out: bool,
 }
 
 impl ServiceStatus {
@@ -35,8 +38,8 @@ impl ServiceStatus {
     /// may run several units, and names those on which a unit is not healthy.
     pub(super) fn summary_lines(all: &[Self], width: usize) -> Vec<String> {
         let mut lines = Vec::new();
-        for same in all.chunk_by(|one, next| one.component == next.component) {
-            let total = same.iter().map(Self::instance).collect::<BTreeSet<_>>().len();
+        for (_, same) in group_in_order(all, |&service| &service.component) {
+            let total = same.iter().map(|service| service.instance()).collect::<BTreeSet<_>>().len();
             let mut seen = BTreeSet::new();
             let unhealthy: Vec<String> = same
                 .iter()

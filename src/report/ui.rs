@@ -9,9 +9,9 @@ use console::Term;
 use serde_json::{Value, json};
 
 use super::json_synonyms::with_synonyms;
-use super::printed_commands::insert_option;
 use super::sanitize::{escape_json_controls, sanitize_keeping_colors};
 use super::text::wrap_lines;
+use crate::base::printed_command::complete_commands;
 
 /// The maximum width of a progress line if standard error is not a terminal.
 const MAX_LOG_WIDTH: usize = 159;
@@ -38,8 +38,6 @@ pub struct Ui {
     options: UiOptions,
     progress: bool,
     has_written_version: Arc<AtomicBool>,
-    /// The option that printed commands need in order to select the inventory.
-    inventory_option: Option<String>,
 }
 
 impl Ui {
@@ -58,19 +56,7 @@ impl Ui {
             // `--debug` also turns off the progress display, because redrawing would overwrite the debug log.
             progress: err && !options.json && !options.quiet && !super::debug_log::is_enabled(),
             has_written_version: Arc::default(),
-            inventory_option: None,
         }
-    }
-
-    /// Makes the commands in notes, confirmations and errors include `option`, such as `--file staging.toml`.
-    #[must_use]
-    pub fn with_inventory_option(self, option: Option<String>) -> Self {
-        Self { inventory_option: option, ..self }
-    }
-
-    /// Returns `text` with the inventory option in each `hacluster` command.
-    pub fn complete_commands(&self, text: &str) -> String {
-        self.inventory_option.as_ref().map_or_else(|| text.to_owned(), |option| insert_option(text, option))
     }
 
     /// Returns the colour and width settings of standard output.
@@ -109,7 +95,7 @@ impl Ui {
 
     /// Prints a confirmation of completed work, except in quiet or JSON mode.
     pub fn print_success(&self, text: &str) -> io::Result<()> {
-        if self.options.quiet { Ok(()) } else { self.print(&self.complete_commands(text)) }
+        if self.options.quiet { Ok(()) } else { self.print(&complete_commands(text)) }
     }
 
     /// Writes `text`, such as a script or a graph, to standard output in every mode. Control
@@ -149,7 +135,7 @@ impl Ui {
     /// Prints a note to standard error, except in quiet or JSON mode. Write errors are ignored.
     pub fn note(&self, text: &str) {
         if !self.options.quiet && !self.options.json {
-            self.print_error(&self.err.wrap(&self.complete_commands(text)));
+            self.print_error(&self.err.wrap(&complete_commands(text)));
         }
     }
 

@@ -39,6 +39,7 @@ pub use recovery::Salvage;
 pub use store::{DecryptionPaths, SecretsFileForm, SecretsStore};
 
 use crate::base::format_version::{NewerFormat, UPGRADE_HINT};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::secrets::age::AgeError;
 use crate::secrets::pki::{CertificateAuthority, PkiError};
 use crate::secrets::redact::SecretMask;
@@ -119,17 +120,20 @@ impl SecretsError {
     /// Returns the user's next steps, the least disruptive first.
     pub fn hints(&self) -> Vec<&'static str> {
         let other_key = matches!(self, Self::Age { source: AgeError::NoMatchingKey { .. }, .. }).then_some(
-            "pass the right key or the recovery key with --identity FILE, or have a colleague add your public \
-             key to `recipients` in [secrets] and run `hacluster secrets rekey`",
+            static_message!("pass the right key or the recovery key with --identity FILE, or have a colleague add your public \
+             key to `recipients` in [secrets] and run `{HACLUSTER} secrets rekey`"),
         );
         let upgrade = matches!(self, Self::NewerFormat(_)).then_some(UPGRADE_HINT);
-        other_key.into_iter().chain(upgrade).chain(self.is_lost().then_some(RECOVER_HINT)).collect()
+        other_key.into_iter().chain(upgrade).chain(self.is_lost().then_some(recover_hint())).collect()
     }
 }
 
 /// The hint that is offered last for every error about a missing, unreadable or outdated secrets file.
-pub const RECOVER_HINT: &str =
-    "if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the nodes";
+pub fn recover_hint() -> &'static str {
+    static_message!(
+        "if the file or its key is lost, `{HACLUSTER} secrets recover` rebuilds the secrets from the nodes"
+    )
+}
 
 /// Generates a random value for each name.
 fn generate_values(names: &[&str]) -> BTreeMap<String, Secret> {

@@ -191,7 +191,7 @@ fn a_missing_key_error_explains_how_to_get_access() {
     let not_for_us = error(AgeError::NoMatchingKey { keys: "one".to_owned() });
     assert!(not_for_us.is_missing_key() && not_for_us.hints()[0].contains("hacluster secrets rekey"));
     let damaged = error(AgeError::Corrupt);
-    assert!(!damaged.is_missing_key() && damaged.hints() == [crate::secrets::RECOVER_HINT]);
+    assert!(!damaged.is_missing_key() && damaged.hints() == [crate::secrets::recover_hint()]);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::known_hosts::KnownHostsLocation;
 use super::missing_privilege::MissingPrivilege;
 use super::target::SshTarget;
+use crate::base::printed_command::HACLUSTER;
 
 /// A failure between the control machine and a host. Each message names the host and the cause and,
 /// where possible, the next action.
@@ -98,7 +99,7 @@ pub struct NoRoot {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{node}: the host key of {peer} is unknown: the host presented {shown}, and {file} has no entry for it{note}\n\
-     verify the fingerprint on the node's console with `ssh-keygen -lf {key_file}`, then run `hacluster hosts trust {node}`",
+     verify the fingerprint on the node's console with `ssh-keygen -lf {key_file}`, then run `{HACLUSTER} hosts trust {node}`",
     file = file.display()
 )]
 pub struct UnknownKey {
@@ -118,7 +119,7 @@ pub struct UnknownKey {
 #[error(
     "{node}: the host key of {peer} has changed: {location} pins {pinned}, but the host presented {shown}\n\
      either the host was reinstalled or this is a man-in-the-middle attack; if it was reinstalled, \
-     verify the new fingerprint on the node's console with `ssh-keygen -lf {key_file}`, then run `hacluster hosts trust {node}`"
+     verify the new fingerprint on the node's console with `ssh-keygen -lf {key_file}`, then run `{HACLUSTER} hosts trust {node}`"
 )]
 pub struct ChangedKey {
     pub node: String,

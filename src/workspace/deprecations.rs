@@ -8,6 +8,7 @@ use std::sync::Arc;
 use toml::de::DeTable;
 
 use super::Workspace;
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::problem::Problem;
 use crate::base::span::Source;
 use crate::inventory::Inventory;
@@ -50,7 +51,12 @@ pub(crate) fn print_for_files(ui: &Ui, workspace: &Workspace) {
         print(ui, &warning.to_string());
     }
     if warnings.iter().any(|warning| warning.help.is_some()) {
-        print(ui, "hint: `hacluster fmt --upgrade` updates the files without changing their meaning");
+        print(
+            ui,
+            static_message!(
+                "hint: `{HACLUSTER} fmt --upgrade` updates the files without changing their meaning"
+            ),
+        );
     }
 }
 
@@ -87,7 +93,9 @@ pub(crate) fn variable_warnings(source: &Arc<Source>, aliases: &Aliases) -> Vec<
     let warning = |VariableUse { span, old, new }| {
         let warning = |message| Problem::error(source, "HAC-W126", span, message).warning();
         match new {
-            Some(new) => warning(deprecation_message(&old, &new)).help("run `hacluster fmt --upgrade`"),
+            Some(new) => {
+                warning(deprecation_message(&old, &new)).help(format!("run `{HACLUSTER} fmt --upgrade`"))
+            }
             None => warning(format!("`{old}` is deprecated; {}", advice(&old).unwrap_or_default())),
         }
     };

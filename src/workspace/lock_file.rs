@@ -14,6 +14,7 @@ use toml::Spanned;
 
 use crate::base::format_version::UPGRADE_HINT;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::base::replace::replace_file;
 use crate::base::span::Source;
@@ -82,8 +83,9 @@ impl LockFile {
     fn parse(name: &str, text: &str) -> Result<Self, Problem> {
         let source = Source::normalized(name, text);
         let invalid = |span, why: &str| {
-            Problem::error(&source, "HAC-E099", span, format!("the lock file is invalid: {why}"))
-                .help("restore the file from version control, or delete it and run `hacluster pin`")
+            Problem::error(&source, "HAC-E099", span, format!("the lock file is invalid: {why}")).help(
+                format!("restore the file from version control, or delete it and run `{HACLUSTER} pin`"),
+            )
         };
         let syntax = |error: toml::de::Error| invalid(error.span().unwrap_or_default(), error.message());
         let Versioned { version } = toml::from_str(&source.text).map_err(syntax)?;

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Workspace, external_secrets, recovery_key, secrets_access};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{Problem, Problems};
 use crate::exec::now;
 use crate::inventory::product::proxmox::Guest;
@@ -21,7 +22,7 @@ use crate::playbook::resource::Kind;
 use crate::report::debug_log;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
-use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsFileForm};
+use crate::secrets::{BUILTIN_SECRETS, Secrets, SecretsFileForm, recover_hint};
 
 /// Returns whether the inventory referred to `secret` when the host was last configured.
 fn was_referenced(ledger: &Ledger, secret: &str) -> bool {
@@ -61,7 +62,7 @@ impl Workspace {
     pub(crate) fn init_provisional_secrets(&mut self, cause: Failure, ui: &Ui) -> Result<(), Failure> {
         let Some(secrets) = secrets_access::provisional_secrets(&self.file, self.name())? else {
             let hint = "this machine has applied the cluster before, so restore its secrets file";
-            return Err(cause.hint(hint).hint(RECOVER_HINT));
+            return Err(cause.hint(hint).hint(recover_hint()));
         };
         let cause = cause.problems.first().map_or(&cause.message, |problem| &problem.message);
         ui.note(&format!("warning: {cause}"));
@@ -79,7 +80,7 @@ impl Workspace {
         given.retain(|one| !stored.contains(&one.name.as_str()));
         for SecretReference { name, path, .. } in &given {
             ui.note(&format!(
-                "`{path}` cannot be generated. Enter its value with `hacluster secrets set {name}`."
+                "`{path}` cannot be generated. Enter its value with `{HACLUSTER} secrets set {name}`."
             ));
         }
         !given.is_empty()
@@ -240,7 +241,7 @@ impl Workspace {
     pub(crate) fn unsaved_secrets_note(&self) -> Option<String> {
         (!self.unsaved_secrets.is_empty()).then(|| {
             format!(
-                "This plan uses temporary values for secrets that {} lacks: {}. Run `hacluster plan` without \
+                "This plan uses temporary values for secrets that {} lacks: {}. Run `{HACLUSTER} plan` without \
                  --no-write to generate them",
                 self.secrets_path().display(),
                 self.unsaved_secrets.join(", ")
@@ -261,7 +262,7 @@ impl Workspace {
             (self.inventory.location_of(&reference.path)?, self.secrets_path(), &reference.name);
         let message =
             format!("`{}` cannot be generated and is missing from {}", reference.path, path.display());
-        let help = format!("enter the secret's value with `hacluster secrets set {name}`");
+        let help = format!("enter the secret's value with `{HACLUSTER} secrets set {name}`");
         Some(Problem::error(&location.source, "HAC-E063", location.span, message).help(help))
     }
 
@@ -303,7 +304,7 @@ impl Workspace {
             self.secrets_path().display()
         );
         let help =
-            format!("for a new cluster, enter the value with `hacluster secrets set {name}` before `plan`");
+            format!("for a new cluster, enter the value with `{HACLUSTER} secrets set {name}` before `plan`");
         self.inventory.problem("HAC-W432", path, message).warning().help(help)
     }
 
@@ -335,7 +336,7 @@ impl Workspace {
             let help = match nearest(&one.name, known.iter().copied()) {
                 Some(near) => format!("did you mean \"secret://{near}\"?"),
                 None => format!(
-                    "enter a value with `hacluster secrets set {0}`, or generate one with `hacluster secrets rotate {0}`",
+                    "enter a value with `{HACLUSTER} secrets set {0}`, or generate one with `{HACLUSTER} secrets rotate {0}`",
                     one.name
                 ),
             };
@@ -382,7 +383,7 @@ impl Workspace {
             "{} does not contain {name}, but {host} was set up with it ({id})",
             path.display()
         ))
-        .hint(format!("if you know the value, enter it with `hacluster secrets set {name}`"))
+        .hint(format!("if you know the value, enter it with `{HACLUSTER} secrets set {name}`"))
     }
 
     fn lost_secrets_error(&self, message: String) -> Failure {
@@ -391,6 +392,6 @@ impl Workspace {
                 "copy {} from the machine that set up this cluster; new secrets would lock out all clients",
                 self.secrets_path().display()
             ))
-            .hint(RECOVER_HINT)
+            .hint(recover_hint())
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
 use super::Workspace;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{MAX_PROBLEMS, Problem, Problems};
 use crate::base::span::SourceLocation;
 use crate::facts::{Facts, Hardware, HostIdentity, Interface};
@@ -59,7 +60,7 @@ impl<'w> Preview<'w> {
         }
         let message = format!("cannot render {template} with placeholder facts: {}", problem.message);
         let hint = format!(
-            "check the template with real facts: `hacluster render {template} --on {}`",
+            "check the template with real facts: `{HACLUSTER} render {template} --on {}`",
             resource.hosts[0]
         );
         Problem::error(&source, "HAC-W153", span, message).warning().help(hint)

@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::{create_untracked_directory, replace_file};
 use crate::inventory::Inventory;
 use crate::report::ui::Ui;
@@ -62,9 +63,9 @@ pub(crate) fn warn_if_local(ui: &Ui, inventory: &Inventory) {
 /// Warns if the loss of a single key would make the encrypted secrets file unreadable.
 pub(crate) fn warn_if_single_recipient(ui: &Ui, inventory: &Inventory) {
     if inventory.secrets.recipients.len() == 1 {
-        ui.note(
+        ui.note(&format!(
             "warning: only one key can decrypt the secrets; add a recovery key to `recipients` in [secrets] \
-             and run `hacluster secrets rekey`",
-        );
+             and run `{HACLUSTER} secrets rekey`"
+        ));
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Workspace;
 use super::lock_file::LockFile;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{Problem, Problems};
 use crate::base::span::SourceLocation;
 use crate::inventory::{Catalog, Inventory, nearest};
@@ -107,7 +108,7 @@ pub(crate) fn lock_problems(workspace: &Workspace, allows_defaults: bool) -> Vec
         let SourceLocation { source, span } = location.as_ref().unwrap_or(&resource.location);
         let problem = Problem::error(source, "HAC-E099", span.clone(), message);
         let problem = if is_pending { Problem { code: "HAC-W433", ..problem }.warning() } else { problem };
-        Some(problem.help("run `hacluster pin`, which records the checksum in cluster.lock"))
+        Some(problem.help(format!("run `{HACLUSTER} pin`, which records the checksum in cluster.lock")))
     };
     workspace.resources.iter().filter_map(problem).collect()
 }

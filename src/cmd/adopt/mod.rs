@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::{apply, consent, status};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::pipeline::ownership;
 use crate::cmd::pipeline::snapshot::SnapshotOptions;
@@ -208,7 +209,7 @@ async fn resume_failover(ui: &Ui, workspace: &Workspace, leader: &str) -> Result
     // patronictl exits with status 0 if Patroni rejects the request.
     match output.lines().find(|line| line.starts_with("Failed")) {
         Some(cause) => Err(Failure::new(Reason::Host, format!("cannot enable failover: {cause}"))
-            .hint("run `hacluster maintenance off`")),
+            .hint(format!("run `{HACLUSTER} maintenance off`"))),
         None => Ok(()),
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::args::ContainerArgs;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
 use crate::cmd::ssh;
@@ -31,7 +32,7 @@ pub(super) fn exec(ui: &Ui, workspace: &Workspace, args: &ContainerArgs) -> Resu
 pub(super) fn run(ui: &Ui, workspace: &Workspace, args: &ContainerArgs) -> Result<Exit, Failure> {
     let app = Application::find(workspace, &args.app.name)?;
     if app.runtime == Runtime::Nomad {
-        let hint = format!("use a running container with `hacluster app exec {} COMMAND`", app.name());
+        let hint = format!("use a running container with `{HACLUSTER} app exec {} COMMAND`", app.name());
         return Err(Failure::new(Reason::Usage, "`app run` is not available on Nomad").hint(hint));
     }
     let (node, command) = block_on(async {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::args::{AppRollbackArgs, DeployArgs};
 use super::history::History;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::replace_file;
 use crate::base::span::line_of;
 use crate::cmd::apply::args::ApplyArgs;
@@ -42,7 +43,7 @@ pub(super) fn deploy(ui: &Ui, globals: &Globals, args: &DeployArgs) -> Result<Ex
     let exit = release(ui, globals, &workspace.inventory, &app, image.as_deref(), &options)?;
     if exit == Exit::Error {
         ui.note(&format!(
-            "If the release itself failed, `hacluster app rollback {name}` returns to the previous image."
+            "If the release itself failed, `{HACLUSTER} app rollback {name}` returns to the previous image."
         ));
     }
     Ok(exit)
@@ -56,7 +57,7 @@ pub(super) fn rollback(ui: &Ui, globals: &Globals, args: &AppRollbackArgs) -> Re
         History::read(ui, &workspace, std::slice::from_ref(&app))?.pop().unwrap_or_default().releases();
     let image = previous_image(&releases, desired).ok_or_else(|| {
         Failure::new(Reason::Usage, format!("{name} has no earlier release"))
-            .hint(format!("name a version with `hacluster app deploy {name} VERSION`"))
+            .hint(format!("name a version with `{HACLUSTER} app deploy {name} VERSION`"))
     })?;
     if releases.iter().rfind(|release| release.ok).is_some_and(|running| running.image == image) {
         ui.note(&format!("{desired} was not released, so this returns to the running image. Repeat the command for the one before."));

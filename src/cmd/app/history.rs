@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::json;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
 use crate::component::app::operations::Application;
 use crate::component::app::releases::{self, Release};
@@ -88,7 +89,7 @@ impl History {
             return Exit::Clean;
         }
         let nodes = self.unknown.join(", ");
-        ui.print_error(&format!("warning: cannot read the releases of {name} on {nodes}, which is unreachable or needs `hacluster apply`"));
+        ui.print_error(&format!("warning: cannot read the releases of {name} on {nodes}, which is unreachable or needs `{HACLUSTER} apply`"));
         Exit::Unreachable
     }
 }

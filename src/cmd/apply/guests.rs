@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::shell::quote;
 use crate::cmd::hosts;
 use crate::cmd::hosts::args::TrustArgs;
@@ -45,7 +46,9 @@ impl MissingGuests {
         let lost = guests.iter().find_map(|guest| reached.failed.get_key_value(&guest.hypervisor));
         if let Some((name, cause)) = lost.filter(|_| !has_nodes) {
             let message = format!("nothing was changed: the hypervisor {name} and all nodes are unreachable");
-            let hint = "to start the nodes of another hypervisor, run `hacluster apply --on HYPERVISOR`";
+            let hint = static_message!(
+                "to start the nodes of another hypervisor, run `{HACLUSTER} apply --on HYPERVISOR`"
+            );
             return Err(Failure::new(Reason::Host, message).hint(cause.why.clone()).hint(hint));
         }
         guests.retain(|guest| {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::cmd::status::reachability::{self, endpoint};
 use crate::component::ingress;
 use crate::exec::HostResults;
@@ -65,9 +66,11 @@ fn undelivered_error(workspace: &Workspace, undelivered: &[&EndpointStatus]) -> 
     };
     let vips = undelivered.iter().map(describe).collect::<Vec<_>>().join(" or ");
     let hint = if undelivered.iter().all(|endpoint| endpoint.vip == Some("ingress")) {
-        "MetalLB announces this VIP by ARP, which cloud networks ignore; on a LAN, check the ingress with `hacluster status`"
+        static_message!(
+            "MetalLB announces this VIP by ARP, which cloud networks ignore; on a LAN, check the ingress with `{HACLUSTER} status`"
+        )
     } else if workspace.inventory.has_built_in("vip_provider") {
-        "`hacluster status` shows whether the provider has moved the address"
+        static_message!("`{HACLUSTER} status` shows whether the provider has moved the address")
     } else {
         "the network probably ignores ARP, as those of cloud providers do; add [vip_provider] to move VIPs through the \
          provider's API, as `hacluster explain vip_provider` describes"

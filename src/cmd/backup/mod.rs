@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::cmd::backup::args::BackupCommand;
 use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::listing::{self, Listing};
-use crate::component::pgbackrest::{DAMAGE_REMEDY, Dumps, FILES, cluster_zone};
+use crate::component::pgbackrest::{Dumps, FILES, cluster_zone, damage_remedy};
 use crate::facts::{Fact, Needs};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
@@ -52,7 +53,7 @@ fn name_damaged_relations(ui: &Ui, workspace: &Workspace, names: &[&str], failur
         block_on(listing::list(ui, workspace, names)).ok().and_then(Result::ok).unwrap_or_default();
     let describe = |listing: &Listing| Some(listing.damage.as_ref()?.describe(&listing.instance.stanza));
     let lines: Vec<String> = listings.iter().filter_map(describe).chain([failure.message]).collect();
-    Failure::new(failure.reason, lines.join("\n")).hint("the older backups are kept").hint(DAMAGE_REMEDY)
+    Failure::new(failure.reason, lines.join("\n")).hint("the older backups are kept").hint(damage_remedy())
 }
 
 /// Prints the backups, recoverable ranges and problems of each instance. Returns `Exit::Differs` if
@@ -73,8 +74,9 @@ fn print_backups(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit,
             ui.json(&backups.json())?;
             ui.print(&backups.text(&zone))?;
         }
-        problems
-            .extend(damage.map(|damage| format!("{}; {DAMAGE_REMEDY}", damage.describe(&instance.stanza))));
+        problems.extend(
+            damage.map(|damage| format!("{}; {}", damage.describe(&instance.stanza), damage_remedy())),
+        );
         if !problems.is_empty() || backups.is_none_or(|backups| backups.rows.is_empty()) {
             exit = Exit::Differs;
         }
@@ -124,6 +126,6 @@ async fn query_host(ui: &Ui, workspace: &Workspace, name: &str, query: &str) -> 
     match observed.facts.get(name).and_then(|facts| facts.query_outputs.get(query)) {
         Some(Fact::Present(text)) => Ok(text.clone()),
         Some(Fact::Unreadable(why)) => Err(failed(why)),
-        _ => Err(failed("the backup tools are not installed yet; run `hacluster apply`")),
+        _ => Err(failed(static_message!("the backup tools are not installed yet; run `{HACLUSTER} apply`"))),
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::repository::repository_host;
 use crate::component::pgbackrest::{
@@ -38,7 +39,7 @@ pub(crate) fn verify(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<E
     if results.iter().all(|result| result.messages.is_empty()) {
         return Ok(Exit::Clean);
     }
-    ui.note("Take a new backup with `hacluster backup now --full`, then remove the damaged ones with `hacluster backup expire`.");
+    ui.note(&format!("Take a new backup with `{HACLUSTER} backup now --full`, then remove the damaged ones with `{HACLUSTER} backup expire`."));
     Ok(Exit::Differs)
 }
 
@@ -93,7 +94,7 @@ fn require_all_stanzas(inventory: &Inventory, processed: &[String], verb: &str) 
     };
     let message = format!("cannot {verb} {}: no reachable node takes its backups", skipped.stanza);
     Err(Failure::new(Reason::Unreachable, message)
-        .hint("check with `hacluster status` that it has a primary, and that no change is waiting for `hacluster apply`"))
+        .hint(format!("check with `{HACLUSTER} status` that it has a primary, and that no change is waiting for `{HACLUSTER} apply`")))
 }
 
 /// Runs the maintenance action `verb` and returns the results of the hosts that currently take
@@ -132,7 +133,7 @@ async fn run_maintenance(
 fn require_repository_host(workspace: &Workspace, reached: &connect::HostConnections) -> Result<(), Failure> {
     match repository_host(&workspace.inventory).filter(|host| !reached.contains_key(host)) {
         Some(host) => Err(Failure::new(Reason::Unreachable, format!("backup host `{host}` is unreachable"))
-            .hint(format!("check the connection with `hacluster ssh {host}`"))),
+            .hint(format!("check the connection with `{HACLUSTER} ssh {host}`"))),
         None => Ok(()),
     }
 }

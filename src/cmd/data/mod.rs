@@ -14,6 +14,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::shell::quote;
 use crate::cmd::data::args::{DataCommand, StoreSelection};
 use crate::cmd::runtime::block_on;
@@ -60,7 +61,9 @@ fn select<'w>(
         return Ok(stores);
     }
     let usage = |message: String, hint: &str| Failure::new(Reason::Usage, message).hint(hint.to_owned());
-    let enable = "add the table [data_backup] without excluding the store, and run `hacluster apply`";
+    let enable = static_message!(
+        "add the table [data_backup] without excluding the store, and run `{HACLUSTER} apply`"
+    );
     Err(match (name, named().find(|store| !store.is_standby)) {
         (Some(name), None) => usage(
             format!("the inventory has no store named {name}"),
@@ -198,9 +201,9 @@ async fn run_units(ui: &Ui, workspace: &Workspace, stores: &[&Store], task: &str
             Reason::Host,
             format!("no selected node took a {task} of {}", store.name),
         )
-        .hint(
-            "only the primary of a replicated store takes its backups; `hacluster status` shows that node",
-        )),
+        .hint(format!(
+            "only the primary of a replicated store takes its backups; `{HACLUSTER} status` shows that node"
+        ))),
         (None, None) => Ok(Exit::Clean),
     }
 }

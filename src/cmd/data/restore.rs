@@ -4,6 +4,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::{Nodes, select};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::consent;
 use crate::cmd::data::args::{DataAcceptArgs, DataRestoreArgs};
 use crate::playbook::expand::Store;
@@ -23,7 +24,7 @@ pub(super) async fn restore(ui: &Ui, workspace: &Workspace, args: &DataRestoreAr
     let Some(backup) = backups.iter().find(is_wanted) else {
         let message = format!("{name} has no backup `{}` for {}", args.backup, node_names(&stores));
         return Err(Failure::new(Reason::Usage, message)
-            .hint(format!("`hacluster data list {name}` shows the backups")));
+            .hint(format!("`{HACLUSTER} data list {name}` shows the backups")));
     };
     ui.print(&format!(
         "The data of {name} on {} will be replaced with the backup {}, taken on {} at {}.\n\
@@ -40,7 +41,7 @@ pub(super) async fn restore(ui: &Ui, workspace: &Workspace, args: &DataRestoreAr
     let restored: Vec<&str> = stores.iter().map(|store| &*store.node).collect();
     ui.json(&json!({ "type": "data_restored", "store": name, "nodes": restored, "backup": backup }))?;
     ui.print_success(&format!(
-        "Restored {name}. If its service was not running, start it with `hacluster apply`.\n"
+        "Restored {name}. If its service was not running, start it with `{HACLUSTER} apply`.\n"
     ))?;
     Ok(Exit::Clean)
 }
@@ -54,11 +55,13 @@ async fn replace_data(
 ) -> Result<(), Failure> {
     let unchanged = |failure: Failure| failure.hint("the data was not changed");
     let unfinished = |failure: Failure| {
-        failure
-            .hint(format!("the restore is not complete; finish it with `hacluster data restore {arguments}`"))
+        failure.hint(format!(
+            "the restore is not complete; finish it with `{HACLUSTER} data restore {arguments}`"
+        ))
     };
-    let not_started =
-        |failure: Failure| failure.hint("the data was restored; start the service with `hacluster apply`");
+    let not_started = |failure: Failure| {
+        failure.hint(format!("the data was restored; start the service with `{HACLUSTER} apply`"))
+    };
     run_phase(nodes, stores, "fetch", Some(backup)).await.map_err(unchanged)?;
     run_phase(nodes, stores, "stop", None).await.map_err(unfinished)?;
     run_phase(nodes, stores, "replace", None).await.map_err(unfinished)?;
@@ -91,7 +94,7 @@ pub(super) async fn accept(ui: &Ui, workspace: &Workspace, args: &DataAcceptArgs
     entry.finish(run_phase(&nodes, &stores, "accept", None).await)?;
     let accepted: Vec<&str> = stores.iter().map(|store| &*store.node).collect();
     ui.json(&json!({ "type": "data_accepted", "store": args.store, "nodes": accepted }))?;
-    ui.print_success("Start the service with `hacluster apply`.\n")?;
+    ui.print_success(&format!("Start the service with `{HACLUSTER} apply`.\n"))?;
     Ok(Exit::Clean)
 }
 

@@ -6,14 +6,14 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::SCRIPT;
+use crate::base::printed_command::HACLUSTER;
 use crate::facts::{Facts, Needs};
 use crate::playbook::expand::Store;
 use crate::report::section::{LineSeverity, StatusSection};
 use crate::report::text::describe_age;
 
-/// The name of each scheduled task, and the command that runs it now.
-const TASKS: [(&str, &str); 2] =
-    [("backup", "hacluster data backup"), ("restore test", "hacluster data test")];
+/// The name of each scheduled task, and the subcommand of `data` that runs it now.
+const TASKS: [(&str, &str); 2] = [("backup", "backup"), ("restore test", "test")];
 
 /// The output of `hacluster-data report`.
 #[derive(Debug, Deserialize)]
@@ -119,12 +119,13 @@ fn add_history(
     let reports = || nodes.iter().filter_map(|(store, report)| Some((*store, report.as_ref()?)));
     let mut problems: Vec<String> = reports().filter_map(|(_, report)| report.refusal.clone()).collect();
     if reports().any(|(_, report)| report.has_lost_backups) {
-        problems.push(format!("the repository has no backup of {label}; run `hacluster apply`"));
+        problems.push(format!("the repository has no backup of {label}; run `{HACLUSTER} apply`"));
     }
     let times = TASKS.map(|(noun, command)| {
         let tasks =
             || reports().map(|(store, one)| (store, if noun == "backup" { &one.backup } else { &one.test }));
-        let repeat = |store: &Store| format!("`{command} {} --on {}`", store.name, store.node);
+        let repeat =
+            |store: &Store| format!("`{HACLUSTER} data {command} {} --on {}`", store.name, store.node);
         let newest = tasks().max_by_key(|(_, report)| report.time);
         for (store, _) in tasks().filter(|(_, report)| report.has_failed) {
             problems.push(format!(
@@ -138,7 +139,10 @@ fn add_history(
         if let Some((store, _)) =
             newest.filter(|(_, newest)| newest.is_overdue && reports().count() == nodes.len())
         {
-            problems.push(format!("the {noun} of {label} is overdue; run `{command} {}`", store.name));
+            problems.push(format!(
+                "the {noun} of {label} is overdue; run `{HACLUSTER} data {command} {}`",
+                store.name
+            ));
         }
         newest.and_then(|(_, report)| report.time)
     });

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::component::dr::facts::{MemberState, Role, SlotState};
 use crate::component::dr::operations::region::Region;
 use crate::component::dr::status::{describe_lag, standby_problem};
@@ -62,9 +63,9 @@ fn problems(regions: &[&Region<'_>]) -> Vec<String> {
     let overall = match regions.iter().filter(|region| region.state.role == Role::Primary).count() {
         0 => Some("no reachable region accepts writes"),
         1 => None,
-        _ => Some(
-            "split brain: several regions accept writes; run `hacluster dr demote` in the former primary region",
-        ),
+        _ => Some(static_message!(
+            "split brain: several regions accept writes; run `{HACLUSTER} dr demote` in the former primary region"
+        )),
     };
     let problem = |region: &&Region<'_>| match region.state.role {
         Role::Empty => {

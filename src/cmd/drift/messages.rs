@@ -4,9 +4,10 @@ use crate::cmd::pipeline::redacted_fields::redact_field;
 use crate::plan::ledger::Ledger;
 use crate::plan::{Assessment, drifted_fields};
 use crate::playbook::resource::{
-    Change, EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD, FieldChange, Fields, Kind, describe_differences,
-    is_runtime_field, is_sensitive_field, parse_pending_action,
+    Change, EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD, FieldChange, Fields, Kind, PendingAction,
+    describe_differences, is_runtime_field, is_sensitive_field,
 };
+use crate::report::stored_terms::Terms;
 use crate::secrets::redact::redact_text;
 use crate::workspace::Workspace;
 
@@ -15,6 +16,7 @@ pub(crate) fn describe_drift(
     workspace: &Workspace,
     assessment: &Assessment,
     ledger: Option<&Ledger>,
+    terms: Terms,
 ) -> Vec<String> {
     match &assessment.change {
         Change::Create(_) if assessment.have.is_none() => return vec!["is missing".to_owned()],
@@ -33,7 +35,7 @@ pub(crate) fn describe_drift(
     let last = ledger.and_then(|ledger| ledger.resources.get(&*assessment.id));
     let was_applied = |field: &&FieldChange| last.is_some_and(|last| last.contains_key(&field.name));
     let added = assessment.change.fields().iter().filter(|field| field.to.is_empty() && !was_applied(field));
-    let added = added.map(|field| redact_field(workspace, field));
+    let added = added.map(|field| terms.field(redact_field(workspace, field)));
     let added = added.map(|field| format!("{} is {}, which hacluster did not set", field.name, field.from));
     let live =
         assessment.have.iter().flat_map(|have| describe_runtime_drift(workspace, have, &assessment.kind));
@@ -41,24 +43,27 @@ pub(crate) fn describe_drift(
     drifted_fields
         .iter()
         .filter(is_static)
-        .map(|field| describe_field(&redact_field(workspace, field)))
+        .map(|field| describe_field(&terms.field(redact_field(workspace, field))))
         .chain(live)
         .chain(added)
         .collect()
 }
 
 /// Describes what an apply would do to the resource.
-pub(crate) fn describe_pending(workspace: &Workspace, assessment: &Assessment) -> Vec<String> {
+pub(crate) fn describe_pending(workspace: &Workspace, assessment: &Assessment, terms: Terms) -> Vec<String> {
     let describe_field = |field: &FieldChange| match field.name.as_str() {
         FILES_READ_FIELD => format!("{FILES_READ_FIELD} {}", field.from),
         EFFECTIVE_SETTINGS_FIELD => describe_differences(&field.from, &field.to).join("; "),
         name if is_sensitive_field(name) => format!("{name} would change"),
-        name => format!("{name} would change to {}", field.to),
+        _ => {
+            let FieldChange { name, to, .. } = terms.field(field.clone());
+            format!("{name} would change to {to}")
+        }
     };
     match &assessment.change {
         Change::Update(fields) => {
             let is_implied_restart =
-                |field: &&FieldChange| fields.len() > 1 && parse_pending_action(&field.from).is_some();
+                |field: &&FieldChange| fields.len() > 1 && PendingAction::of(field).is_some();
             fields
                 .iter()
                 .filter(|field| !is_implied_restart(field))

@@ -15,6 +15,7 @@ pub(crate) mod args;
 use std::time::Instant;
 
 use super::{lock, print_failure, status};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::drift::args::{DriftCheckArgs, DriftCommand};
 use crate::cmd::pipeline::blame::ChangeExplainer;
 use crate::cmd::pipeline::describe::content_diff;
@@ -29,10 +30,11 @@ use crate::component::patroni::restart::PatroniRestart;
 use crate::inventory::Date;
 use crate::plan::{Assessment, DriftVerdict, ObservedState, Plan, Selection, drift_verdict};
 use crate::playbook::expand::Resource;
-use crate::playbook::resource::{Kind, Unit, parse_pending_action, parse_pending_reason};
+use crate::playbook::resource::{Kind, PendingAction, Unit};
 use crate::report::Reporter;
 use crate::report::drift::{DriftFinding, DriftReport};
 use crate::report::error::{Exit, Failure, Reason};
+use crate::report::stored_terms::Terms;
 use crate::report::ui::Ui;
 use crate::secrets::redact::redact_value;
 use crate::workspace::build::{Build, SourceAccess};
@@ -143,7 +145,7 @@ fn load(ui: &Ui, globals: &Globals, secrets_access: SecretsAccess) -> Result<Wor
         workspace.renderer = workspace.renderer_with(None);
         workspace.secrets = None;
         workspace.secrets_unavailable =
-            Some(format!("the secret {name} does not exist yet; run `hacluster plan`"));
+            Some(format!("the secret {name} does not exist yet; run `{HACLUSTER} plan`"));
     }
     Ok(workspace)
 }
@@ -221,10 +223,16 @@ pub(super) fn assess_drift(
         let ledger = observed.ledger(&assessment.host);
         let drift = || DriftFinding {
             diff: content_diff(workspace, contents, assessment),
-            ..finding(assessment, describe_drift(workspace, assessment, ledger), String::new())
+            displayed: Some(describe_drift(workspace, assessment, ledger, Terms::Displayed)),
+            ..finding(assessment, describe_drift(workspace, assessment, ledger, Terms::Stored), String::new())
         };
-        let pending = || {
-            finding(assessment, describe_pending(workspace, assessment), explainer.reason(assessment, ledger))
+        let pending = || DriftFinding {
+            displayed: Some(describe_pending(workspace, assessment, Terms::Displayed)),
+            ..finding(
+                assessment,
+                describe_pending(workspace, assessment, Terms::Stored),
+                explainer.reason(assessment, ledger),
+            )
         };
         match drift_verdict(assessment, ledger) {
             DriftVerdict::InSync => {}
@@ -266,12 +274,19 @@ fn report_without_findings(
 }
 
 fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> DriftFinding {
-    DriftFinding { id: assessment.id.to_string(), host: assessment.host.to_string(), what, why, diff: None }
+    DriftFinding {
+        id: assessment.id.to_string(),
+        host: assessment.host.to_string(),
+        what,
+        why,
+        displayed: None,
+        diff: None,
+    }
 }
 
 fn timed_out_finding((host, name): (&str, &str)) -> DriftFinding {
     let (id, why) = (format!("{host}/health:{name}"), "the health check timed out".to_owned());
-    DriftFinding { id, host: host.to_owned(), what: Vec::new(), why, diff: None }
+    DriftFinding { id, host: host.to_owned(), what: Vec::new(), why, displayed: None, diff: None }
 }
 
 /// Returns a finding for each unmanaged file that overrides a managed unit.
@@ -287,6 +302,7 @@ fn unmanaged_overrides(
         host,
         what: vec![format!("overridden by {path}, which hacluster does not manage")],
         why: ownership::override_advice(&path),
+        displayed: None,
         diff: None,
     };
     chosen.map(to_finding).collect()
@@ -311,6 +327,7 @@ fn interrupted_restarts(
             host: host.clone(),
             what: vec![format!("pending {action}")],
             why: "the configuration changed after the service started".to_owned(),
+            displayed: None,
             diff: None,
         };
         facts.pending_restarts.iter().filter(|(unit, _)| is_selected(host, unit)).map(to_finding).collect()
@@ -330,9 +347,9 @@ fn outdated_services(plan: &Plan, observed: &ObservedState) -> impl Iterator<Ite
                 pending_settings(&a.host, &observed.view.services.patroni).into_iter().map(format_setting);
             a.kind.is::<PatroniRestart>().then(|| waiting.collect::<Vec<_>>().join(", "))
         };
-        let action = parse_pending_action(configuration)?;
-        let why = parse_pending_reason(configuration).map(str::to_owned).or_else(settings)?;
-        Some(finding(a, vec![format!("pending {action}")], why))
+        let PendingAction { action, reason, .. } = PendingAction::from_field(configuration)?;
+        let why = reason.map(|reason| reason.to_string()).or_else(settings)?;
+        Some(finding(a, vec![format!("pending {}", action.name())], why))
     })
 }
 

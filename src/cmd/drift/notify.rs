@@ -15,6 +15,7 @@ use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::replace_file;
 use crate::exec::now;
 use crate::playbook::resource::sha256;
@@ -73,8 +74,8 @@ impl<'a> Notifier<'a> {
         }
         let message = format!("no drift check has produced a result for {} minutes", seconds / 60);
         let stalled = Failure::new(Reason::Internal, message)
-            .hint("checks are skipped while a run holds the lock; see `hacluster lock status`")
-            .hint("if no run holds the lock, the checks hang or are killed; run `hacluster drift-check` by hand");
+            .hint(format!("checks are skipped while a run holds the lock; see `{HACLUSTER} lock status`"))
+            .hint(format!("if no run holds the lock, the checks hang or are killed; run `{HACLUSTER} drift-check` by hand"));
         self.notify(None, &[stalled])
     }
 

@@ -11,6 +11,7 @@ use std::{env, fs};
 use serde_json::json;
 
 use super::{crontab, metrics, notify};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::drift::args::TimerArgs;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
@@ -100,7 +101,7 @@ impl Job {
                 .hint("scheduled checks will run, but no alert will arrive until this command works")
                 .hint("the command gets PATH and HOME, but no other variables from your shell")
                 .hint(
-                    "fix the command or the mail setup, then run `hacluster drift-check timer` with that command again",
+                    format!("fix the command or the mail setup, then run `{HACLUSTER} drift-check timer` with that command again"),
                 )
         })
     }

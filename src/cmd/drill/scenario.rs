@@ -2,6 +2,7 @@
 //! downtime.
 
 use super::faults;
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::drill::args::Fault;
 use crate::component::patroni::losses;
 use crate::component::patroni::operations::drill;
@@ -193,7 +194,7 @@ fn primary_of_healthy_cluster<'w>(
     let unhealthy_error = |why: String| {
         let failure =
             Failure::new(Reason::Unsafe, format!("cannot start the drill: {why}; nothing was changed"));
-        failure.hint("a drill requires a healthy cluster; check `hacluster status`")
+        failure.hint(format!("a drill requires a healthy cluster; check `{HACLUSTER} status`"))
     };
     let (group, view) = (GroupId::PATRONI, &observed.view);
     let leader = group.leader_host(view);

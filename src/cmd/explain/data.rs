@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::Value as Json;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::data::status::unprotected_names;
 use crate::inventory::Inventory;
 use crate::playbook::expand::Store;
@@ -91,7 +92,7 @@ fn add_data_backup(inventory: &Inventory, store: &Store, row: &mut Row) {
         None => "changes since the last backup".to_owned(),
     };
     let node = if store.is_replicated || store.nodes.len() == 1 { "" } else { " --on NODE" };
-    row.restore = Some(format!("hacluster data restore {}{node}", store.name));
+    row.restore = Some(format!("{HACLUSTER} data restore {}{node}", store.name));
 }
 
 /// Returns a row for each playbook that creates data directories and has no `[[data]]` table.

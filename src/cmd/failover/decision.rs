@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::position::WalPosition;
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::failover::args::FailoverArgs;
 use crate::facts::View;
 use crate::inventory::Host;
@@ -65,7 +66,7 @@ impl<'a> FailoverSurvey<'a> {
         let patroni = &self.view.services.patroni;
         if let Some(primary) = patroni.primary_hosts().first() {
             return Err(refusal(&format!("{primary} is the primary, and etcd has quorum"))
-                .hint("to move a working primary, run `hacluster switchover`"));
+                .hint(format!("to move a working primary, run `{HACLUSTER} switchover`")));
         }
         patroni.lock_holder().map_or(Ok(()), |holder| {
             Err(refusal(&format!("{} holds the leader lock, and etcd has quorum", holder.name))
@@ -89,7 +90,7 @@ impl<'a> FailoverSurvey<'a> {
         let names: Vec<&str> = self.lost.keys().copied().collect();
         Err(refusal("an unreachable node may still be running, which could result in two primaries").hint(
             format!(
-                "power off {}, then run `hacluster failover {target} --powered-off {}{}`",
+                "power off {}, then run `{HACLUSTER} failover {target} --powered-off {}{}`",
                 names.join(" and "),
                 names.join(","),
                 if args.accept_data_loss { " --accept-data-loss" } else { "" }
@@ -116,7 +117,7 @@ impl<'a> FailoverSurvey<'a> {
         let target = best.ok_or_else(|| self.no_candidate_error(args.to.as_deref()))?.name.as_str();
         if self.has_split_brain() && !(args.to.is_some() && args.accept_data_loss) {
             return Err(self.with_positions(refusal("the cluster has a split brain, and only one side can be kept")).hint(
-                "back up the other side, then name the node to keep: `hacluster failover NODE --accept-data-loss`",
+                format!("back up the other side, then name the node to keep: `{HACLUSTER} failover NODE --accept-data-loss`"),
             ));
         }
         match self.positions.keys().find(|name| rank(name) > rank(target)) {
@@ -144,7 +145,7 @@ impl<'a> FailoverSurvey<'a> {
             None if self.positions.is_empty() => "no reachable node has PostgreSQL data".to_owned(),
             None => "every reachable replica has failover_priority = 0".to_owned(),
         })
-        .hint("check the members with `hacluster status`")
+        .hint(format!("check the members with `{HACLUSTER} status`"))
     }
 
     /// Returns the host and name of the etcd member whose keys are most likely to be current.

@@ -19,6 +19,7 @@ use std::time::Instant;
 use serde_json::json;
 
 use super::{consent, status};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::failover::args::FailoverArgs;
 use crate::cmd::failover::decision::FailoverPlan;
 use crate::cmd::failover::nodes::FailoverNodes;
@@ -70,9 +71,9 @@ async fn fail_over(ui: &Ui, workspace: &Workspace, args: &FailoverArgs) -> Resul
     let (target, started) = (plan.target, Instant::now());
     let entry = HistoryEntry::start(ui, workspace, history_text(&plan));
     entry.finish(nodes.fail_over(ui, &plan).await).map_err(|failure| {
-        failure.hint(
-            "fix the cause and run the command again; if there is a primary by then, run `hacluster apply`",
-        )
+        failure.hint(format!(
+            "fix the cause and run the command again; if there is a primary by then, run `{HACLUSTER} apply`"
+        ))
     })?;
     ui.json(&json!({
         "type": "failover", "primary": target, "etcd_rebuilt": plan.rebuilds_etcd, "powered_off": plan.lost,
@@ -92,10 +93,10 @@ fn next_steps(inventory: &Inventory, plan: &FailoverPlan<'_>) -> String {
     } else if is_pair(inventory) {
         format!("The other server rejoins as a replica as soon as it can reach {}.\n", plan.target)
     } else if plan.lost.is_empty() {
-        "Next: run `hacluster apply` to rejoin the other etcd members.\n".to_owned()
+        format!("Next: run `{HACLUSTER} apply` to rejoin the other etcd members.\n")
     } else {
         format!(
-            "Next: repair, replace or remove {}, then run `hacluster apply` to rejoin the other etcd members.\n\
+            "Next: repair, replace or remove {}, then run `{HACLUSTER} apply` to rejoin the other etcd members.\n\
              Start a node with its old disk only while it can reach {}.\n",
             plan.lost.join(" and "),
             plan.etcd_host

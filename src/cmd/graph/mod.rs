@@ -12,6 +12,7 @@ use petgraph::graph::{DiGraph, EdgeReference, NodeIndex};
 use petgraph::visit::EdgeRef as _;
 use serde_json::{Value, json};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shared::Shared;
 use crate::cmd::graph::args::{GraphArgs, GraphFormat};
 use crate::plan::graph::{ComponentSummary, Edge, Graph, GraphNode};
@@ -53,7 +54,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &GraphArgs) -> Result<Exit, 
 
 fn too_many_steps_error() -> Failure {
     Failure::new(Reason::Usage, "cannot render the step graph as SVG: too many steps")
-        .hint("omit --steps, or run `hacluster graph --steps | dot -Tsvg`")
+        .hint(format!("omit --steps, or run `{HACLUSTER} graph --steps | dot -Tsvg`"))
 }
 
 /// Renders the step graph in DOT format. A solid edge requires success; a dashed edge only requires

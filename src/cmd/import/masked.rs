@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::args::ImportBackupArgs;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::cmd::backup::require_backup_hosts;
 use crate::cmd::runtime::block_on;
@@ -159,7 +160,7 @@ async fn load(
     let exit = entry.finish_with_exit(result)?;
     if exit == Exit::Clean {
         ui.print_success(&format!(
-            "{} now serves the masked copy as {name}.\nRun `hacluster apply` to add the declared grants and settings.\n",
+            "{} now serves the masked copy as {name}.\nRun `{HACLUSTER} apply` to add the declared grants and settings.\n",
             target.name()
         ))?;
     }

@@ -9,6 +9,7 @@ pub(crate) mod args;
 use serde_json::json;
 
 use super::{consent, status};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::cmd::import::args::{ImportCommand, ImportSourceArgs};
 use crate::cmd::runtime::block_on;
@@ -103,7 +104,7 @@ async fn copy(
             "Create a publication and a replication slot on the source, and copy the database?",
             format!(
                 "Changes are now replicated. Do not change the source's schema until the cutover.\n\
-                 Next: `hacluster import cutover {}`\n",
+                 Next: `{HACLUSTER} import cutover {}`\n",
                 quote(&database)
             ),
         ),

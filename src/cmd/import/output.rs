@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::component::postgres::operations::import::responses::{
     ImportAssessment, ImportFinding, ImportOutcome, ImportStatus,
 };
@@ -68,7 +69,7 @@ pub(super) fn print_outcome(ui: &Ui, outcome: &ImportOutcome, summary: &str) -> 
 pub(super) fn ready_message(inventory: &Inventory, database: &str) -> String {
     let is_declared = inventory.postgres.database.iter().any(|declared| *declared.name == *database);
     let next = if is_declared {
-        "run `hacluster apply` to add the declared grants and extensions"
+        static_message!("run `{HACLUSTER} apply` to add the declared grants and extensions")
     } else {
         "declare the database in [[postgres.database]]"
     };

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use super::hosts;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::parent_dir;
 use crate::cmd::init::args::InitArgs;
 use crate::facts::Facts;
@@ -34,9 +35,9 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     let file = &globals.file;
     if file.exists() {
         let failure = Failure::new(Reason::Usage, format!("{} already exists", file.display()));
-        return Err(
-            failure.hint("add a node with `hacluster node add`, or write a new file with `--file FILE`")
-        );
+        return Err(failure.hint(format!(
+            "add a node with `{HACLUSTER} node add`, or write a new file with `--file FILE`"
+        )));
     }
     let machines = if args.machines.is_empty() { prompt_for_addresses(ui)? } else { args.machines.clone() };
     check_addresses(&machines, args)?;
@@ -88,12 +89,13 @@ fn next_step(draft: &InventoryDraft) -> String {
     match draft.found.as_ref().map(|found| &found.scope) {
         Some(Some(scope)) => format!(
             "These nodes already run the Patroni cluster {scope}.\n\
-             Next: `hacluster adopt`, which takes over the cluster while PostgreSQL keeps running.\n"
+             Next: `{HACLUSTER} adopt`, which takes over the cluster while PostgreSQL keeps running.\n"
         ),
-        Some(None) => "One of these nodes already runs PostgreSQL.\n\
-             Next: `hacluster adopt`, which makes that server the primary, with one restart.\n"
-            .to_owned(),
-        None => "Next: `hacluster plan`, then `hacluster apply`.\n".to_owned(),
+        Some(None) => format!(
+            "One of these nodes already runs PostgreSQL.\n\
+             Next: `{HACLUSTER} adopt`, which makes that server the primary, with one restart.\n"
+        ),
+        None => format!("Next: `{HACLUSTER} plan`, then `{HACLUSTER} apply`.\n"),
     }
 }
 

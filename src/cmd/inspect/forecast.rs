@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::session::{InspectionSession, detail};
 use crate::base::duration;
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::cmd::runtime::block_on;
 use crate::component::inspection::forecast::{Forecast, HISTORY_SECONDS, Prediction};
 use crate::component::inspection::probe::{LIMITS, Probe};
@@ -73,14 +74,17 @@ fn releases(workspace: &Workspace) -> Vec<(String, &'static str)> {
     let instances = Instance::all(&workspace.inventory).into_iter().filter(|instance| is_used(instance.unit));
     let postgres = instances.map(|instance| {
         let remedy = match instance.component() {
-            None => "raise postgres.version, and run `hacluster upgrade`",
+            None => static_message!("raise postgres.version, and run `{HACLUSTER} upgrade`"),
             Some(_) => "move the data of TimescaleDB to a newer version",
         };
         (format!("PostgreSQL {}", instance.version), remedy)
     });
     let k3s = workspace.inventory.setting("k3s.version").and_then(Value::as_str).filter(|_| is_used("k3s"));
     let k3s = k3s.and_then(|version| version.rsplit_once('.')).map(|(minor, _)| {
-        (format!("K3s {minor}"), "raise k3s.version by one minor release, and run `hacluster apply`")
+        (
+            format!("K3s {minor}"),
+            static_message!("raise k3s.version by one minor release, and run `{HACLUSTER} apply`"),
+        )
     });
     postgres.chain(k3s).collect()
 }

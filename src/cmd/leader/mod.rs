@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use super::node::candidates;
 use super::outage::handover;
 use super::{consent, status};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::cmd::leader::args::{MaintenanceCommand, ReinitArgs, SwitchoverArgs};
 use crate::cmd::runtime::block_on;
@@ -139,7 +140,7 @@ async fn prepare_reinit(ui: &Ui, hosts: &LockedHosts, member: &str) -> Result<()
 }
 
 fn unsafe_state_error(why: &str) -> Failure {
-    Failure::new(Reason::Unsafe, why.to_owned()).hint("check the members with `hacluster status`")
+    Failure::new(Reason::Unsafe, why.to_owned()).hint(format!("check the members with `{HACLUSTER} status`"))
 }
 
 fn patronictl(call: &str) -> String {
@@ -226,7 +227,7 @@ impl LeaderAction<'_> {
             }
             Self::Maintenance(MaintenanceCommand::On { minutes }) => {
                 let first = minutes.map_or_else(String::new, |minutes| format!("for {minutes} minutes, or "));
-                let done = format!("Failover is disabled {first}until `hacluster maintenance off`");
+                let done = format!("Failover is disabled {first}until `{HACLUSTER} maintenance off`");
                 PatroniRequest::patronictl("maintenance on".to_owned(), "pause --wait", done)
             }
             Self::Maintenance(MaintenanceCommand::Off) => {

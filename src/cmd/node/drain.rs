@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::leaving::LeavingNode;
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::node::args::DrainArgs;
 use crate::cmd::outage::Outage;
 use crate::cmd::outage::cluster_health::OutageKind;
@@ -83,5 +84,5 @@ async fn take_out(ui: &Ui, workspace: &Workspace, host: &Host, args: &DrainArgs)
         ),
         Err(why) => format!("{name} is drained, but stopping it causes downtime: {why}."),
     };
-    Ok(ui.print_success(&format!("{state}\nAfterwards, run `hacluster node undrain {name}`.\n"))?)
+    Ok(ui.print_success(&format!("{state}\nAfterwards, run `{HACLUSTER} node undrain {name}`.\n"))?)
 }

@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::hosts;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::replace_file;
 use crate::base::shell::quote;
 use crate::base::span::Source;
@@ -29,7 +30,9 @@ pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Fa
     let inventory = user_files::inventory(globals)?;
     if inventory.hosts().iter().any(|host| host.name == *name) {
         let failure = Failure::new(Reason::Usage, format!("{name} is already in {file_name}"));
-        return Err(failure.hint(format!("to trust the node's host key, run `hacluster hosts trust {name}`")));
+        return Err(
+            failure.hint(format!("to trust the node's host key, run `{HACLUSTER} hosts trust {name}`"))
+        );
     }
     let mut block = node_block(name, args.address, &args.role);
     block.extend(args.ssh_host.iter().map(|host| format!("ssh_host = {}\n", toml_edit::Value::from(host))));
@@ -45,7 +48,7 @@ pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Fa
     write_inventory(&inventory, file, &text, &format!("with {name}"))
         .map_err(|failure| add_even_votes_hint(change.map_spans_to_original(source, failure), args))?;
     ui.print_success(&format!("Added a node to {file_name}:\n\n{block}\n"))?;
-    let trust = format!("`hacluster hosts trust {name}`");
+    let trust = format!("`{HACLUSTER} hosts trust {name}`");
     let add_trust_hint = |failure: Failure| {
         failure.hint(format!(
             "{name} was added to {file_name}, but its host key is not trusted yet; run {trust}"
@@ -53,8 +56,8 @@ pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Fa
     };
     let exit = hosts::run(ui, globals, &HostsCommand::Trust(args.trust())).map_err(add_trust_hint)?;
     ui.print_success(&match exit {
-        Exit::Clean => "Next: `hacluster plan`, then `hacluster apply`.\n".to_owned(),
-        _ => format!("Next: {trust} once the node is reachable, then `hacluster plan`.\n"),
+        Exit::Clean => format!("Next: `{HACLUSTER} plan`, then `{HACLUSTER} apply`.\n"),
+        _ => format!("Next: {trust} once the node is reachable, then `{HACLUSTER} plan`.\n"),
     })?;
     Ok(exit)
 }
@@ -126,7 +129,7 @@ fn add_even_votes_hint(failure: Failure, args: &AddArgs) -> Failure {
         .chain(args.role.iter().map(|role| format!(" --role={}", quote(role))))
         .collect();
     failure.hint(format!(
-        "to add the node without an etcd member, run `hacluster node add {} {}{options} --role=-etcd`",
+        "to add the node without an etcd member, run `{HACLUSTER} node add {} {}{options} --role=-etcd`",
         args.name, args.address
     ))
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::leaving::LeavingNode;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::node::args::RemoveArgs;
@@ -196,7 +197,7 @@ fn inventory_without_node(workspace: &Workspace, name: &str) -> Result<Option<St
         let table = index.and_then(|index| workspace.inventory.written(&format!("node[{index}]")));
         let at = table.map_or(0, |table| table.span.start);
         let edit = super::InventoryEdit { offset: at, added: 0, removed: source.text.len().saturating_sub(text.len()) };
-        edit.map_spans_to_original(source, failure).hint(format!("remove the node and fix these problems in one edit, then run `hacluster node remove {name}` again, or `hacluster apply` if the node is dead"))
+        edit.map_spans_to_original(source, failure).hint(format!("remove the node and fix these problems in one edit, then run `{HACLUSTER} node remove {name}` again, or `{HACLUSTER} apply` if the node is dead"))
     })?;
     Ok(Some(text))
 }

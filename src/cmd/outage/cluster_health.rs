@@ -1,6 +1,7 @@
 //! One observation of the cluster, and the rules that decide from it whether a node may go down.
 
 use super::running_backups;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::quorum::margin;
 use crate::cmd::status;
 use crate::cmd::status::services::placements;
@@ -187,7 +188,7 @@ impl<'a> ClusterHealth<'a> {
             Ok(Some(_)) if self.has_successor(GroupId::PATRONI, host) => Ok(()),
             Err(refusal) => Err(refusal.message),
             Ok(None) if view.services.patroni.members.len() > 1 => Err(format!(
-                "the PostgreSQL primary on {name} has a pending restart; run `hacluster apply` first"
+                "the PostgreSQL primary on {name} has a pending restart; run `{HACLUSTER} apply` first"
             )),
             Ok(_) => Err(format!("no replica can take over from the PostgreSQL primary on {name}")),
         }

@@ -19,6 +19,7 @@ use serde_json::json;
 use super::consent;
 use super::outage::Outage;
 use super::outage::cluster_health::{ClusterHealth, OutageKind};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::patch::args::PatchArgs;
 use crate::cmd::pipeline::snapshot::{managed_host_names, reachability_exit};
 use crate::cmd::runtime::block_on;
@@ -189,7 +190,7 @@ fn check_safety(
     if !plans.iter().any(|plan| plan.state.is_interrupted()) {
         health
             .check_everything()
-            .map_err(|why| refuse(why).hint("repair the cluster first; see `hacluster status`"))?;
+            .map_err(|why| refuse(why).hint(format!("repair the cluster first; see `{HACLUSTER} status`")))?;
         plans.iter().try_for_each(|plan| health.check_groups(plan.host)).map_err(refuse)?;
     }
     for plan in plans {

@@ -7,6 +7,7 @@ use futures_util::future::try_join_all;
 
 use super::node_plan::NodePlan;
 use super::node_state::{install_script, node_script};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::cmd::outage::Outage;
 use crate::cmd::outage::cluster_health::ClusterHealth;
 use crate::cmd::outage::wait::Wait;
@@ -17,7 +18,9 @@ use crate::report::text::pluralize;
 
 /// The time limit for apt. It is generous, because stopping dpkg leaves packages half installed.
 const INSTALL_TIMEOUT: Duration = Duration::from_hours(4);
-const RESUME_HINT: &str = "run `hacluster patch` again to resume";
+fn resume_hint() -> &'static str {
+    static_message!("run `{HACLUSTER} patch` again to resume")
+}
 
 pub(super) struct Rollout<'a> {
     pub outage: Outage<'a>,
@@ -31,7 +34,7 @@ impl Rollout<'_> {
         for plan in plans {
             let name = &plan.host.name;
             if is_stopping {
-                ui.print_error(&format!("interrupted before {name}: {RESUME_HINT}"));
+                ui.print_error(&format!("interrupted before {name}: {}", resume_hint()));
                 return Ok(Exit::Interrupted);
             }
             let mut work = pin!(self.patch_node(plan));
@@ -41,13 +44,13 @@ impl Rollout<'_> {
                     () = wait_for_signals(&mut stops, 1) => {}
                 }
                 if std::mem::replace(&mut is_stopping, true) {
-                    ui.print_error(&format!("aborted while patching {name}: {RESUME_HINT}"));
+                    ui.print_error(&format!("aborted while patching {name}: {}", resume_hint()));
                     return Ok(Exit::Aborted);
                 }
                 ui.print_error(&format!("stopping after {name}; press Ctrl-C again to exit now"));
             };
             result.map_err(|failure| {
-                failure.hint(format!("the run stopped at {name}; fix the cause, then {RESUME_HINT}"))
+                failure.hint(format!("the run stopped at {name}; fix the cause, then {}", resume_hint()))
             })?;
         }
         for problem in self.outage.observe().await?.status.troubles {

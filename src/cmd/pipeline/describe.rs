@@ -14,11 +14,9 @@ use super::redacted_fields::redact_field;
 use super::snapshot::{FetchedContents, PlanSnapshot};
 use crate::component::postgres::systems::SystemCompatibility;
 use crate::component::registry::sections::fault_tolerance;
-use crate::plan::{Assessment, CURRENT_AFTER_PREFIX, ChangeCause, ForeignStatus, change_cause};
+use crate::plan::{Assessment, ChangeCause, ForeignStatus, change_cause};
 use crate::playbook::expand::experimental_programs;
-use crate::playbook::resource::{
-    Block, Change, FieldChange, Kind, is_sensitive_field, parse_pending_action, parse_pending_reason,
-};
+use crate::playbook::resource::{Block, Change, FieldChange, Kind, ServiceAction, is_sensitive_field};
 use crate::report::diff;
 use crate::report::plan::{
     ActionKind, DeferredHost, PlanReport, PlannedAction, SelectionSummary, UnselectedChange,
@@ -177,11 +175,10 @@ impl<'a> PlanReportBuilder<'a> {
         if let Some(pending_restart) =
             assessment.pending_action().filter(|_| matches!(sign, ActionKind::Restart | ActionKind::Reload))
         {
-            return pending_restart.to.strip_prefix(CURRENT_AFTER_PREFIX).map_or_else(
+            return pending_restart.after.map_or_else(
                 || {
-                    parse_pending_reason(&pending_restart.from)
-                        .unwrap_or("the configuration changed after the service started")
-                        .to_owned()
+                    let reason = pending_restart.reason.map(|reason| reason.to_string());
+                    reason.unwrap_or_else(|| "the configuration changed after the service started".to_owned())
                 },
                 |from| format!("because {} changes", from.split_once('/').map_or(from, |(_, label)| label)),
             );
@@ -282,13 +279,11 @@ fn change_sign(assessment: &Assessment) -> ActionKind {
         Change::Create(_) => ActionKind::Add,
         Change::Update(_) if changes("type") => ActionKind::Replace,
         Change::Update(_) if changes("removes") => ActionKind::Remove,
-        Change::Update(fields) => {
-            match assessment.pending_action().and_then(|field| parse_pending_action(&field.from)) {
-                Some("restart") if fields.len() == 1 => ActionKind::Restart,
-                Some("reload") if fields.len() == 1 => ActionKind::Reload,
-                _ => ActionKind::Change,
-            }
-        }
+        Change::Update(fields) => match assessment.pending_action().map(|pending| pending.action) {
+            Some(ServiceAction::Restart) if fields.len() == 1 => ActionKind::Restart,
+            Some(ServiceAction::Reload) if fields.len() == 1 => ActionKind::Reload,
+            _ => ActionKind::Change,
+        },
         Change::Remove => ActionKind::Remove,
         Change::Forget(_) => ActionKind::Forget,
         Change::Late(_) => ActionKind::Later,

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problems;
 use crate::component::postgres::role_audit::PostgresRoleAudit;
 use crate::component::postgres::user::PostgresUser;
@@ -102,7 +103,7 @@ pub(crate) fn mark_adopted(workspace: &mut Workspace, paths: &[String]) -> Resul
                 Reason::Usage,
                 format!("cannot adopt {path}: no step creates this file, link or data directory, and no managed unit reads it"),
             )
-            .hint("`hacluster plan` lists the conflicting files; --adopt all adopts all of them"));
+            .hint(format!("`{HACLUSTER} plan` lists the conflicting files; --adopt all adopts all of them")));
         }
     }
     Ok(())

@@ -9,6 +9,7 @@ use data_encoding::HEXLOWER;
 
 use super::snapshot::PlanSnapshot;
 use crate::base::plain_file;
+use crate::base::printed_command::HACLUSTER;
 use crate::inventory::Inventory;
 use crate::plan::{ConfigParts, PlanInputs, PlanPermissions, SavedPlan, SavedPlanError};
 use crate::report::error::{Failure, Reason};
@@ -57,7 +58,7 @@ pub(crate) fn read_plan(path: &Path) -> Result<SavedPlan, Failure> {
     let text = plain_file::read_text(path, MAX_PLAN_BYTES).map_err(|error| error.to_string());
     text.and_then(|text| SavedPlan::parse(plain_file::without_bom(&text))).map_err(|why| {
         let failure = Failure::new(Reason::Usage, format!("{}: {why}", path.display()));
-        failure.hint("create a plan with `hacluster plan --out FILE`")
+        failure.hint(format!("create a plan with `{HACLUSTER} plan --out FILE`"))
     })
 }
 
@@ -104,7 +105,7 @@ pub(crate) fn check_hosts_unchanged(
 fn stale_plan_error(why: &str) -> Failure {
     let failure =
         Failure::new(Reason::StalePlan, format!("the saved plan is stale, so nothing was changed: {why}"));
-    failure.hint("create a new plan with `hacluster plan --out FILE` and review it")
+    failure.hint(format!("create a new plan with `{HACLUSTER} plan --out FILE` and review it"))
 }
 
 fn missing_secrets_error() -> Failure {

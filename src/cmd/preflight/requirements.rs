@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::component::postgres::server_certificate::{self, ServerCertificate};
 use crate::facts::Needs;
@@ -82,7 +83,7 @@ pub(crate) fn major_version_mismatch<'a>(
         .map(|location| format_location(&location))
         .unwrap_or_default();
     Some(format!(
-        "the data is from PostgreSQL {data_version}, but the inventory has version = {wanted} ({location}); run `hacluster upgrade` to upgrade it"
+        "the data is from PostgreSQL {data_version}, but the inventory has version = {wanted} ({location}); run `{HACLUSTER} upgrade` to upgrade it"
     ))
 }
 
@@ -105,8 +106,9 @@ pub(crate) fn removed_upgrade_copy<'a>(
             && has_copy(&change.host)
     };
     (!workspace.is_destroying && chosen.any(removes_copy)).then(|| {
-        "an online upgrade still uses the other version's data; run `hacluster upgrade --discard` first"
-            .to_owned()
+        format!(
+            "an online upgrade still uses the other version's data; run `{HACLUSTER} upgrade --discard` first"
+        )
     })
 }
 

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use super::sandbox::{self, Sandbox};
 use super::shared::local_error;
 use super::staging::Staging;
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
@@ -59,8 +60,8 @@ pub(super) fn clean(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
 pub(crate) fn print_notice(ui: &Ui, globals: &Globals) {
     if is_abandoned(&Staging::path_for(globals)) {
         ui.note(
-            "An interrupted rehearsal may have left the backup passphrase and an unencrypted database on this \
-             machine. Delete them with `hacluster rehearse clean`.",
+            &format!("An interrupted rehearsal may have left the backup passphrase and an unencrypted database on this \
+             machine. Delete them with `{HACLUSTER} rehearse clean`."),
         );
     }
 }

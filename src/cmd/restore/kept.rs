@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::consent;
 use crate::cmd::restore::args::RestoreArgs;
 use crate::component::pgbackrest::operations::session::Session;
@@ -37,7 +38,7 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
             Reason::Usage,
             "nothing to undo: no reachable node has a data directory kept by a restore",
         )
-        .hint("to reverse an earlier restore, restore to a time just before it ran; `hacluster history` shows that time")
+        .hint(format!("to reverse an earlier restore, restore to a time just before it ran; `{HACLUSTER} history` shows that time"))
     })?;
     let (slot, member, ttl) = (&newest.0, newest.1, session.setting("ttl"));
     session.members.check_switchable(member, ttl).await?;

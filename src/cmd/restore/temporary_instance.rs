@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::replace::Recovered;
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::restore::args::RestoreArgs;
 use crate::component::pgbackrest::operations::placement::for_side_restore;
 use crate::component::pgbackrest::operations::resolve::Request;
@@ -45,9 +46,9 @@ pub(super) async fn restore(
     // Through a pipe, psql would commit the first part of a dump that fails.
     session.ui.print_success(&format!(
         "{host} runs a copy of the data at {target}.\nTo copy a dropped table back:\n  \
-         hacluster ssh --root {host} -- env -C / runuser -u postgres -- pg_dump -p {port} -t TABLE DATABASE >TABLE.sql && \
-         hacluster psql{} -- -1 -v ON_ERROR_STOP=1 -f - DATABASE <TABLE.sql\n\
-         To remove the copy:\n  hacluster exec --on {host} -- systemctl stop postgres-beside\n",
+         {HACLUSTER} ssh --root {host} -- env -C / runuser -u postgres -- pg_dump -p {port} -t TABLE DATABASE >TABLE.sql && \
+         {HACLUSTER} psql{} -- -1 -v ON_ERROR_STOP=1 -f - DATABASE <TABLE.sql\n\
+         To remove the copy:\n  {HACLUSTER} exec --on {host} -- systemctl stop postgres-beside\n",
         session.instance.flag(),
     ))?;
     Ok(Exit::Clean)

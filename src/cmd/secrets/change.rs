@@ -1,6 +1,7 @@
 //! `secrets set`, `secrets rotate` and `secrets rekey`. Each rewrites the secrets file atomically.
 
 use super::{LoadedSecrets, prompt, warn_about_weak_secrets};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::exec::now;
 use crate::inventory::SecretName;
 use crate::report::error::{Failure, Reason};
@@ -16,7 +17,7 @@ pub(super) fn set(ui: &Ui, loaded: &LoadedSecrets, name: &str) -> Result<(), Fai
     let value = prompt::read_secret(name)?;
     let after = loaded.secrets.set(name, value);
     loaded.save(ui, &after, &[name])?;
-    ui.print_success(&format!("Saved {name} in {}. {APPLY_HINT}\n", loaded.display_path()))?;
+    ui.print_success(&format!("Saved {name} in {}. {}\n", loaded.display_path(), apply_hint()))?;
     if !loaded.known_names().iter().any(|known| known == name) {
         ui.note(&format!(
             "This secret is not used yet. Refer to it in the inventory as \"secret://{name}\"."
@@ -41,13 +42,14 @@ pub(super) fn rotate(ui: &Ui, loaded: &LoadedSecrets, names: &[String]) -> Resul
     loaded.save(ui, &after, &names)?;
     if !values.is_empty() {
         ui.print_success(&format!(
-            "Rotated {} in {}. {APPLY_HINT}\n",
+            "Rotated {} in {}. {}\n",
             values.join(", "),
-            loaded.display_path()
+            loaded.display_path(),
+            apply_hint()
         ))?;
     }
     if !authority.is_empty() {
-        ui.print_success(&format!("Added a new CA to {}. {CA_ROTATION_STEPS}\n", loaded.display_path()))?;
+        ui.print_success(&format!("Added a new CA to {}. {}\n", loaded.display_path(), ca_rotation_steps()))?;
     }
     Ok(())
 }
@@ -57,8 +59,9 @@ pub(super) fn rotate(ui: &Ui, loaded: &LoadedSecrets, names: &[String]) -> Resul
 fn start_ca_rotation(loaded: &LoadedSecrets, secrets: &Secrets) -> Result<Secrets, Failure> {
     if let Some(stage) = secrets.ca_rotation_stage() {
         let message = format!("a CA rotation is already in progress, {}", stage.description());
-        return Err(Failure::new(Reason::Unsafe, message)
-            .hint("run `hacluster apply` until the rotation is complete, then rotate the CA again"));
+        return Err(Failure::new(Reason::Unsafe, message).hint(format!(
+            "run `{HACLUSTER} apply` until the rotation is complete, then rotate the CA again"
+        )));
     }
     let next =
         CertificateAuthority::generate(&loaded.inventory.cluster.name, now()).map_err(SecretsError::from)?;
@@ -69,7 +72,7 @@ pub(super) fn rekey(ui: &Ui, loaded: &LoadedSecrets) -> Result<(), Failure> {
     if loaded.store.form()? != Some(SecretsFileForm::Encrypted) {
         let message = format!("{} is not encrypted", loaded.display_path());
         return Err(Failure::new(Reason::Secrets, message)
-            .hint("encrypt the secrets file with `hacluster secrets init`"));
+            .hint(format!("encrypt the secrets file with `{HACLUSTER} secrets init`")));
     }
     loaded.save(ui, &loaded.secrets, &[])?;
     let recipients = &loaded.inventory.secrets.recipients;
@@ -87,10 +90,16 @@ pub(super) fn rekey(ui: &Ui, loaded: &LoadedSecrets) -> Result<(), Failure> {
     Ok(())
 }
 
-const APPLY_HINT: &str = "Run `hacluster apply` to roll out the change.";
+fn apply_hint() -> &'static str {
+    static_message!("Run `{HACLUSTER} apply` to roll out the change.")
+}
 
-const CA_ROTATION_STEPS: &str = "The rotation takes three runs of `hacluster apply`: first the hosts trust both CAs, \
-     then the certificates are reissued, and finally the hosts trust only the new CA.";
+fn ca_rotation_steps() -> &'static str {
+    static_message!(
+        "The rotation takes three runs of `{HACLUSTER} apply`: first the hosts trust both CAs, \
+     then the certificates are reissued, and finally the hosts trust only the new CA."
+    )
+}
 
 /// Fails if `name` is the CA. The CA cannot be set like other secrets, because every certificate depends on
 /// it.
@@ -99,5 +108,5 @@ fn reject_ca_name(name: &str) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::new(Reason::Unsafe, "cannot set the CA: hacluster generates it")
-        .hint("to replace the CA, run `hacluster secrets rotate authority`"))
+        .hint(format!("to replace the CA, run `{HACLUSTER} secrets rotate authority`")))
 }

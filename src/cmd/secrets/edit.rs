@@ -12,6 +12,7 @@ use std::process::Stdio;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{LoadedSecrets, warn_about_weak_secrets};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
 use crate::inventory::SecretName;
 use crate::report::error::{Failure, Reason};
@@ -106,7 +107,7 @@ impl ScratchDir {
                 Reason::Usage,
                 "cannot edit the secrets without writing them to disk: neither $XDG_RUNTIME_DIR nor /dev/shm is a tmpfs",
             )
-            .hint("`hacluster secrets set NAME` changes one value without an editor"));
+            .hint(format!("`{HACLUSTER} secrets set NAME` changes one value without an editor")));
         };
         let path = memory.join(format!("{SCRATCH_PREFIX}{:08x}", rand::random::<u32>()));
         let file = path.join("secrets.toml");
@@ -178,9 +179,9 @@ fn run_editor(file: &Path) -> Result<(), Failure> {
             Reason::Usage,
             "cannot start an editor without a terminal; nothing was changed",
         )
-        .hint(
-            "change one value with `hacluster secrets set NAME <FILE`, or set $EDITOR to a graphical editor",
-        ));
+        .hint(format!(
+            "change one value with `{HACLUSTER} secrets set NAME <FILE`, or set $EDITOR to a graphical editor"
+        )));
     }
     let stdio = || if has_terminal { Stdio::inherit() } else { Stdio::null() };
     let editor = configured.unwrap_or_else(|| "vi".to_owned());

@@ -5,6 +5,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::LoadedSecrets;
+use crate::base::printed_command::HACLUSTER;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::CA_SECRET_NAME;
@@ -15,11 +16,13 @@ pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets, file: &Path, name: &str) -> R
     let Some(value) = external.as_ref().or_else(|| loaded.secrets.get(name)) else {
         if name == CA_SECRET_NAME {
             let failure = Failure::new(Reason::Usage, "the private key of the CA cannot be printed");
-            return Err(failure.hint("print the CA certificate with `hacluster output ca_certificate`"));
+            return Err(
+                failure.hint(format!("print the CA certificate with `{HACLUSTER} output ca_certificate`"))
+            );
         }
         if loaded.known_names().iter().any(|known| known == name) {
             let failure = Failure::new(Reason::Secrets, format!("{name} has no value yet"));
-            return Err(failure.hint("the next `hacluster plan` generates the value"));
+            return Err(failure.hint(format!("the next `{HACLUSTER} plan` generates the value")));
         }
         return Err(loaded.unknown_secret_error(name));
     };

@@ -1,5 +1,6 @@
 //! `secrets init`: creates the secrets file, or encrypts an existing plaintext one.
 
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
 use crate::playbook::expand::needs;
 use crate::report::error::{Exit, Failure, Reason};
@@ -19,7 +20,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
                 workspace.secrets_path().display()
             );
             Err(Failure::new(Reason::Secrets, message)
-                .hint("to re-encrypt the secrets file for the keys listed in `recipients` in [secrets], run `hacluster secrets rekey`"))
+                .hint(format!("to re-encrypt the secrets file for the keys listed in `recipients` in [secrets], run `{HACLUSTER} secrets rekey`")))
         }
         (Some(_), Some(SecretsFileForm::Plain)) => encrypt(ui, &workspace),
         _ => create_secrets(ui, workspace),

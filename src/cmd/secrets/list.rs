@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::LoadedSecrets;
+use crate::base::printed_command::HACLUSTER;
 use crate::inventory::SecretReference;
 use crate::report::error::Failure;
 use crate::report::problems::format_location;
@@ -38,7 +39,7 @@ pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets) -> Result<(), Failure> {
         vec![row.name.clone(), row.kind.clone(), format!("{uses}{note}")]
     });
     ui.print(&format_table(&["NAME", "KIND", "USED FOR"], &cells.collect::<Vec<_>>()))?;
-    ui.note(&format!("Values are in {}; `hacluster secrets get NAME` prints one.", loaded.display_path()));
+    ui.note(&format!("Values are in {}; `{HACLUSTER} secrets get NAME` prints one.", loaded.display_path()));
     Ok(())
 }
 

@@ -19,11 +19,12 @@ use std::fs::File;
 
 use serde_json::json;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::secrets::args::SecretsCommand;
 use crate::inventory::{Inventory, nearest};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsStore};
+use crate::secrets::{BUILTIN_SECRETS, Secrets, SecretsStore, recover_hint};
 use crate::workspace::options::Globals;
 
 use crate::workspace::{external_secrets, recovery_key, secrets_access};
@@ -71,8 +72,8 @@ impl LoadedSecrets {
         let Some(secrets) = secrets else {
             let message = format!("the secrets file {} does not exist", store.path().display());
             return Err(Failure::new(Reason::Secrets, message)
-                .hint("copy the secrets file from the machine that set up this cluster; for a new cluster, `hacluster secrets init` or the first `plan` creates it")
-.hint(RECOVER_HINT));
+                .hint(format!("copy the secrets file from the machine that set up this cluster; for a new cluster, `{HACLUSTER} secrets init` or the first `plan` creates it"))
+.hint(recover_hint()));
         };
         Ok(Self { inventory, store, secrets, _lock: guard })
     }

@@ -8,6 +8,7 @@ use std::process::Command;
 use clap::Args;
 
 use super::status;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
 use crate::inventory::Sudo;
@@ -106,7 +107,7 @@ pub(super) fn find_primary(ui: &Ui, workspace: &Workspace) -> Result<String, Fai
         block_on(connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)))??;
     let none = || {
         Failure::new(Reason::Unsafe, "PostgreSQL has no primary")
-            .hint("check the members with `hacluster status`")
+            .hint(format!("check the members with `{HACLUSTER} status`"))
     };
     GroupId::PATRONI.leader_host(&observed.view).ok_or_else(none)
 }

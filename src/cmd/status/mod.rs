@@ -11,6 +11,7 @@ pub(crate) mod args;
 
 use std::collections::BTreeMap;
 
+use crate::base::printed_command::complete_commands;
 use crate::cmd::pipeline::snapshot::reachability_exit;
 use crate::cmd::runtime::block_on;
 use crate::component::postgres::operations::dsn;
@@ -20,7 +21,7 @@ use crate::facts::{Facts, Health, Needs, View};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::playbook::expand::{Resource, needs};
-use crate::playbook::resource::{ActualState, Kind, Unit, parse_pending_action, parse_pending_reason};
+use crate::playbook::resource::{ActualState, Kind, PendingAction, Unit};
 use crate::report::Reporter;
 use crate::report::endpoint::EndpointStatus;
 use crate::report::error::{Exit, Failure};
@@ -114,7 +115,7 @@ pub(super) fn exit_and_text(ui: &Ui, status: &ClusterStatus, reached: Exit) -> (
     let known = if status.unknown.is_empty() { Exit::Clean } else { Exit::Unreachable };
     let exit = health.max(known).max(reached);
     let is_suppressed = exit == Exit::Clean && ui.is_quiet();
-    (exit, if is_suppressed { String::new() } else { ui.complete_commands(&status.text(ui.paint())) })
+    (exit, if is_suppressed { String::new() } else { complete_commands(&status.text(ui.paint())) })
 }
 
 /// Returns the facts to probe on each host for group health and pending restarts. Every probe also
@@ -147,16 +148,13 @@ fn restarts_after_updates(workspace: &Workspace, observed: &ObservedState) -> Ve
             let ActualState::Fields(have) = server.kind.manage().actual_state(facts, &observed.view) else {
                 return None;
             };
-            let configuration = have.get(Unit::CONFIGURATION)?;
+            let pending = PendingAction::from_field(have.get(Unit::CONFIGURATION)?)
+                .filter(|one| one.reason.is_some())?;
             let name = match &server.kind {
                 Kind::Unit(unit) => unit.full_name(),
                 _ => "PostgreSQL".to_owned(),
             };
-            Some((
-                host.clone(),
-                name,
-                format!("{}: {}", parse_pending_action(configuration)?, parse_pending_reason(configuration)?),
-            ))
+            Some((host.clone(), name, pending.to_string()))
         };
         packaged_services(&workspace.resources, host).filter_map(pending_restart).collect::<Vec<_>>()
     };
@@ -224,7 +222,7 @@ pub(super) fn timed_out_checks<'a>(
     observed: &'a ObservedState,
     status: &'a ClusterStatus,
 ) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let units = status.services.iter().filter(|service| service.state == services::CHECK_TIMED_OUT);
+    let units = status.services.iter().filter(|service| service.has_timed_out);
     let units = units.map(|service| (service.host.as_str(), service.unit.as_str()));
     observed.view.services.timed_out_members().into_iter().chain(units)
 }

@@ -15,9 +15,6 @@ use crate::report::faults::ServicePlacement;
 use crate::report::status::{KUBERNETES, ServiceStatus};
 use crate::workspace::Workspace;
 
-/// The state of a unit whose health check had no result in time.
-pub(super) const CHECK_TIMED_OUT: &str = "is running, but its health check timed out";
-
 /// Returns each unit that must be running, with its component and node.
 fn units(workspace: &Workspace) -> impl Iterator<Item = (&str, &str, &Unit)> {
     unit_resources(workspace).map(|(resource, host, unit)| (component_of(resource, unit), host, unit))
@@ -111,15 +108,18 @@ pub(crate) fn add_status_needs(
 pub(crate) fn services(workspace: &Workspace, observed: &ObservedState) -> Vec<ServiceStatus> {
     let service = |(component, host, unit): (&str, &str, &Unit)| {
         let (health, state) = observed.facts.get(host).map_or_else(unknown, |facts| state(unit, facts));
+        let check =
+            observed.facts.get(host).and_then(|facts| facts.checks.get(unit.healthy.as_deref()?)?.present());
+        let has_timed_out = health == Health::Unknown && check.is_some_and(|status| is_timeout(*status));
         let (component, host) = (component.to_owned(), host.to_owned());
-        ServiceStatus { component, host, unit: unit.full_name(), health, state }
+        ServiceStatus { component, host, unit: unit.full_name(), health, state, has_timed_out }
     };
     let objects = |(component, hosts, manifest): (&str, &[String], &Manifest)| {
         let results = hosts.iter().filter_map(|host| Some(manifest.health(observed.facts.get(host)?)));
         let known = results.clone().find(|(health, _)| *health != Health::Unknown);
         let (health, state) = known.unwrap_or_else(unknown);
         let (component, unit) = (component.to_owned(), manifest.name.clone());
-        ServiceStatus { component, host: KUBERNETES.to_owned(), unit, health, state }
+        ServiceStatus { component, host: KUBERNETES.to_owned(), unit, health, state, has_timed_out: false }
     };
     let expected =
         unit_resources(workspace).filter(|found| !is_pending_addition(workspace, observed, *found));
@@ -158,7 +158,7 @@ fn state(unit: &Unit, facts: &Facts) -> (Health, String) {
         }
         (Some(Fact::Present(_)), None | Some(Some(Fact::Present(0)))) => (Health::Healthy, "runs"),
         (Some(Fact::Present(_)), Some(Some(Fact::Present(status)))) if is_timeout(*status) => {
-            (Health::Unknown, CHECK_TIMED_OUT)
+            (Health::Unknown, "is running, but its health check timed out")
         }
         (Some(Fact::Present(_)), Some(Some(Fact::Present(_) | Fact::Absent))) => {
             (Health::Unhealthy, "is running but fails its health check")

@@ -8,6 +8,7 @@ mod online;
 use clap::{ArgGroup, Args};
 
 use super::apply;
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::component::dr::operations::guards;
 use crate::exec::LockedHosts;
@@ -86,7 +87,7 @@ async fn lock_members(
 
 fn no_primary_error() -> Failure {
     Failure::new(Reason::Unsafe, "cannot upgrade: PostgreSQL has no primary")
-        .hint("check the members with `hacluster status`")
+        .hint(format!("check the members with `{HACLUSTER} status`"))
 }
 
 /// Fails unless the data can be upgraded from version `current` to the inventory's.
@@ -95,7 +96,7 @@ fn check_versions(workspace: &Workspace, current: u32) -> Result<(), Failure> {
     if current > wanted {
         let message = format!("cannot downgrade the data from PostgreSQL {current} to {wanted}");
         return Err(Failure::new(Reason::Unsafe, message).hint(format!(
-            "set version = {current} in [postgres]; only `hacluster upgrade --online` can go back, until its copy is discarded"
+            "set version = {current} in [postgres]; only `{HACLUSTER} upgrade --online` can go back, until its copy is discarded"
         )));
     }
     unpinned_standalone_error(workspace, current).map_or(Ok(()), Err)

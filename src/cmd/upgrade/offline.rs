@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use super::{UpgradeArgs, apply_all, check_versions, lock_members, no_primary_error};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::backup::{require_backup_hosts, tasks};
 use crate::cmd::runtime::block_on;
 use crate::cmd::{consent, status};
@@ -74,7 +75,7 @@ async fn upgrade_data(
     };
     ui.print(&format!(
         "\nThe database is unavailable while {} upgrades its data and the replicas copy it.\n\
-         {kept}. All other changes in `hacluster plan` are also applied.\n",
+         {kept}. All other changes in `{HACLUSTER} plan` are also applied.\n",
         upgrade.members.primary
     ))?;
     consent::confirm_cluster_name(ui, workspace.name(), args.confirm.as_deref())?;
@@ -178,10 +179,10 @@ async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
     let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "upgrade").await?;
     hosts.run_checked(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(|error| {
         let hint =
-            format!("queries are slow until you run `hacluster exec --on {leader} --timeout 12h -- runuser -u postgres -- vacuumdb --all --analyze-in-stages`");
+            format!("queries are slow until you run `{HACLUSTER} exec --on {leader} --timeout 12h -- runuser -u postgres -- vacuumdb --all --analyze-in-stages`");
         Failure::new(Reason::Host, format!("PostgreSQL is running, but ANALYZE did not start on {error}"))
             .hint(hint)
     })?;
-    ui.print_success(&format!("ANALYZE is running in the background; see `hacluster exec --on {leader} -- journalctl -u hacluster-analyze`.\n"))?;
+    ui.print_success(&format!("ANALYZE is running in the background; see `{HACLUSTER} exec --on {leader} -- journalctl -u hacluster-analyze`.\n"))?;
     Ok(())
 }

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{UpgradeArgs, apply_all, check_versions, lock_members, no_primary_error};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::cmd::backup::tasks;
 use crate::cmd::consent;
 use crate::cmd::import::output::print_findings;
@@ -24,7 +25,9 @@ use crate::workspace::connection::connect;
 use crate::workspace::history_entry::HistoryEntry;
 use crate::workspace::options::Globals;
 
-const AGAIN: &str = "run `hacluster upgrade --online` again to continue";
+fn retry_hint() -> &'static str {
+    static_message!("run `{HACLUSTER} upgrade --online` again to continue")
+}
 
 /// The result of the work that needs the agents.
 enum Outcome {
@@ -45,15 +48,15 @@ pub(super) fn run(
     if let Outcome::Ended(exit) = block_on(with_session(ui, workspace, work))?? {
         return Ok(exit);
     }
-    let exit = apply_all(ui, globals).map_err(|failure| failure.hint(AGAIN))?;
+    let exit = apply_all(ui, globals).map_err(|failure| failure.hint(retry_hint()))?;
     if exit != Exit::Clean {
-        ui.note(&format!("The new version serves, but its backups have not started; {AGAIN}."));
+        ui.note(&format!("The new version serves, but its backups have not started; {}.", retry_hint()));
         return Ok(exit);
     }
     let backup_hosts = workspace.names_with_role("backup");
     if !backup_hosts.is_empty() {
         block_on(tasks::run_backup(ui, workspace, &backup_hosts, "full"))?
-            .map_err(|failure| failure.hint(AGAIN))?;
+            .map_err(|failure| failure.hint(retry_hint()))?;
         ui.print_success("took and verified a full backup\n")?;
     }
     block_on(with_session(ui, workspace, conclude))?
@@ -102,7 +105,7 @@ async fn upgrade(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Result
     ui.print(&format!(
         "{versions}\nThe cluster keeps serving while every member prepares a copy. Do not change the schema in the meantime.\n\
          For the switch, {pause}.\n\
-         All other changes in `hacluster plan` are also applied.\n"
+         All other changes in `{HACLUSTER} plan` are also applied.\n"
     ))?;
     consent::confirm_cluster_name(ui, workspace.name(), args.confirm.as_deref())?;
     let entry = HistoryEntry::start(ui, workspace, format!("upgrade --online ({versions})"));
@@ -133,21 +136,21 @@ async fn recover(session: &mut UpgradeSession<'_>) -> Result<bool, Failure> {
         return Ok(false);
     }
     Err(Failure::new(Reason::Unsafe, format!("the switch to PostgreSQL {current} is unfinished"))
-        .hint(format!("set version = {current} in [postgres], and {AGAIN}")))
+        .hint(format!("set version = {current} in [postgres], and {}", retry_hint())))
 }
 
 fn running_version(session: &UpgradeSession<'_>) -> Result<u32, Failure> {
     let leader = session.states.values().find(|state| state.is_leader).ok_or_else(no_primary_error)?;
     if leader.is_paused {
         return Err(Failure::new(Reason::Unsafe, "cannot upgrade in maintenance mode")
-            .hint("run `hacluster maintenance off`"));
+            .hint(format!("run `{HACLUSTER} maintenance off`")));
     }
     if let Some((name, _)) = session.states.iter().find(|(_, state)| !state.is_healthy) {
         return Err(Failure::new(
             Reason::Unsafe,
             format!("cannot upgrade: PostgreSQL is not running on {name}"),
         )
-        .hint("check the members with `hacluster status`"));
+        .hint(format!("check the members with `{HACLUSTER} status`")));
     }
     Ok(leader.version)
 }
@@ -182,15 +185,14 @@ async fn check_copy(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Res
         let message = format!(
             "the members keep a copy from an earlier upgrade that cannot serve as PostgreSQL {wanted}"
         );
-        return Err(
-            Failure::new(Reason::Unsafe, message).hint("remove it with `hacluster upgrade --discard`")
-        );
+        return Err(Failure::new(Reason::Unsafe, message)
+            .hint(format!("remove it with `{HACLUSTER} upgrade --discard`")));
     };
     if record.primary != session.primary {
         let message =
             format!("the copy for PostgreSQL {wanted} is on {}, which is not the primary", record.primary);
         return Err(Failure::new(Reason::Unsafe, message)
-            .hint(format!("run `hacluster switchover {}`", record.primary)));
+            .hint(format!("run `{HACLUSTER} switchover {}`", record.primary)));
     }
     session.call_all("check_directory", &json!({})).await?;
     packages::install(session.workspace, &session.hosts).await?;
@@ -217,17 +219,17 @@ async fn prepare_and_switch(session: &mut UpgradeSession<'_>, current: u32) -> R
     tokio::select! {
         result = prepare => result.map_err(|failure| failure.hint(&unchanged))?,
         () = wait_for_signals(&mut stops, 1) => {
-            ui.print_error(&format!("interrupted: {unchanged}; {AGAIN}"));
+            ui.print_error(&format!("interrupted: {unchanged}; {}", retry_hint()));
             return Ok(Exit::Interrupted);
         }
     }
     // From here on, Ctrl-C is ignored: the rest takes seconds, and must not be left half done.
-    let pause = session.switch().await.map_err(|failure| failure.hint(AGAIN))?.as_secs_f64();
+    let pause = session.switch().await.map_err(|failure| failure.hint(retry_hint()))?.as_secs_f64();
     let _ = ui.json(&json!({ "type": "upgraded", "from": current, "to": wanted, "pause_seconds": pause }));
     report(ui, &format!("PostgreSQL {wanted} serves; the switch took {pause:.1} s"), started);
-    session.adopt().await.map_err(|failure| failure.hint(AGAIN))?;
+    session.adopt().await.map_err(|failure| failure.hint(retry_hint()))?;
     report(ui, &format!("all members run PostgreSQL {wanted}"), started);
-    session.finish_switch().await.map_err(|failure| failure.hint(AGAIN))?;
+    session.finish_switch().await.map_err(|failure| failure.hint(retry_hint()))?;
     Ok(Exit::Clean)
 }
 
@@ -242,8 +244,8 @@ async fn conclude(session: &mut UpgradeSession<'_>) -> Result<Exit, Failure> {
         let spare = record.spare;
         session.ui.print_success(&format!(
             "\nPostgreSQL {spare} keeps a copy of the data on {}, until the schema changes.\n  \
-             To switch to it, set version = {spare} and run `hacluster upgrade --online`.\n  \
-             To delete it, run `hacluster upgrade --discard`.\n",
+             To switch to it, set version = {spare} and run `{HACLUSTER} upgrade --online`.\n  \
+             To delete it, run `{HACLUSTER} upgrade --discard`.\n",
             record.primary
         ))?;
     }
@@ -265,7 +267,7 @@ async fn discard(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Result
             Reason::Unsafe,
             format!("the switch to PostgreSQL {current} is unfinished"),
         )
-        .hint(AGAIN));
+        .hint(retry_hint()));
     }
     ui.print(&format!(
         "Delete the data of PostgreSQL {spare} on every member. PostgreSQL {current} keeps serving.\n"

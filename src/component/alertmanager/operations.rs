@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use super::facts::{ROLE, SCRIPT};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::inventory::Host;
 use crate::report::error::{Failure, Reason};
@@ -39,7 +40,7 @@ impl MonitoringNodes {
             }
         }
         let failure = Failure::new(Reason::Unreachable, "no Alertmanager responds");
-        Err(errors.into_iter().fold(failure, Failure::hint).hint("check `hacluster status`"))
+        Err(errors.into_iter().fold(failure, Failure::hint).hint(format!("check `{HACLUSTER} status`")))
     }
 
     /// Returns the response or the error of each node, with the node's name.

@@ -1,5 +1,6 @@
 //! Validation of `[[app]]` that depends on where the applications run.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
@@ -55,7 +56,8 @@ pub(crate) fn keys_of_other_runtime(inventory: &Inventory) -> Vec<Problem> {
     let problem = |path: String| {
         let message = format!("`{path}` is not available for an application on {}", runtime.title());
         let is_login = path.ends_with(".registry_username");
-        let help = if is_login { "move the login to a [[k3s.registry]] table" } else { "remove the line" };
+        let help =
+            if is_login { "move the login to a [[k3s.registry]] table".into() } else { Hint::remove_line() };
         inventory.problem(CODE, &path, message).help(help)
     };
     paths.filter(|path| inventory.is_written(path)).map(problem).collect()
@@ -109,7 +111,7 @@ pub(crate) fn nomad_replicas(inventory: &Inventory) -> Vec<Problem> {
         Some(
             inventory
                 .problem(CODE, &path, message)
-                .help(format!("set replicas = {nodes}, or change `hosts`")),
+                .help(Hint::set("set", "replicas", nodes).then(", or change `hosts`")),
         )
     };
     DockerApp::on_nomad(inventory).iter().filter(|app| !app.is_worker()).filter_map(check).collect()
@@ -154,10 +156,8 @@ pub(crate) fn separate_volumes(inventory: &Inventory) -> Vec<Problem> {
             "each of the {} nodes has its own {target}, so its files differ between them",
             nodes.len()
         );
-        let help = format!(
-            "set hosts = [\"{}\"], or use storage that the nodes share, such as an NFS export",
-            nodes[0].name
-        );
+        let help = Hint::set("set", "hosts", format!("[\"{}\"]", nodes[0].name))
+            .then(", or use storage that the nodes share, such as an NFS export");
         Some(inventory.problem("HAC-W463", &app.table.path_of("volumes"), message).warning().help(help))
     };
     DockerApp::all(inventory).iter().filter_map(check).collect()

@@ -1,5 +1,6 @@
 //! Validation of the database, the logins and the variables that an application receives.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::app::built_in_apps;
 use crate::inventory::product::postgres::objects::PostgresInstance;
@@ -90,7 +91,7 @@ pub(crate) fn port_variable(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("PORT is {written}, but requests are sent to the port {port}");
         let problem = inventory.problem("HAC-W466", &app.path_of("env.PORT"), message).warning();
         (written != u64::from(port) && app.values["worker"] != true)
-            .then(|| problem.help(format!("set port = {written}, which also sets PORT")))
+            .then(|| problem.help(Hint::set("set", "port", written).then(", which also sets PORT")))
     };
     built_in_apps(inventory).iter().filter_map(check).collect()
 }
@@ -107,7 +108,7 @@ pub(crate) fn database(inventory: &Inventory) -> Vec<Problem> {
         let Some(database) = named.find(|database| database.instance == PostgresInstance::Cluster) else {
             return Some(if is_other_instance {
                 problem("this database belongs to the TimescaleDB instance, but `database` names one of the cluster".to_owned())
-                    .help("remove the line, and build the URL in `env` with ${secret://NAME|url} for the password")
+                    .help(Hint::remove_line().then(", and build the URL in `env` with ${secret://NAME|url} for the password"))
             } else {
                 let own = postgres.database.iter().filter(|one| one.instance == PostgresInstance::Cluster);
                 let known: Vec<&str> = own.map(|one| &*one.name).collect();
@@ -141,7 +142,7 @@ pub(crate) fn open_choices(inventory: &Inventory) -> Vec<Problem> {
     let pooled = apps.iter().filter(gets_pool).filter(|app| is_unset(app, "pool")).map(|app| {
         let message = "DATABASE_URL leads through PgBouncer, with which some drivers fail at random, such as Go's lib/pq";
         let problem = inventory.problem("HAC-W461", &app.path_of("database"), message).warning();
-        problem.help("set pool = false for direct connections, or pool = true if the application supports transaction pooling")
+        problem.help(Hint::set("set", "pool", "false").then(" for direct connections, or pool = true if the application supports transaction pooling"))
     });
     let shared = apps.iter().find(|app| apps.len() > 1 && is_unset(app, "isolated")).map(|app| {
         let message = format!("{} is not isolated from the other applications", app.text("name"));

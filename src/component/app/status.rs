@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::facts::Needs;
 use crate::inventory::product::app::DockerApp;
 use crate::inventory::{Host, Inventory};
@@ -64,7 +65,7 @@ fn add_app(section: &mut StatusSection, name: &str, reports: &BTreeMap<&str, Opt
             by_image.entry(image).or_default().push(host);
         }
         let failures = report.failed_jobs.iter().map(|job| {
-            format!("the last run of the job {job} failed on {host}; see `hacluster logs app-{name}`")
+            format!("the last run of the job {job} failed on {host}; see `{HACLUSTER} logs app-{name}`")
         });
         section.findings.problems.extend(failures);
         section.findings.problems.extend(report.unmapped_volumes.iter().map(|path| {

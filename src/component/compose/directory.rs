@@ -54,11 +54,7 @@ pub(super) fn read_source(path: &Path, at: &SourceLocation) -> Result<Arc<Source
 }
 
 pub(super) fn decode_text<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
-    decode(name, bytes).map_err(|problem| Problem {
-        code: "HAC-E440",
-        message: problem.message.replace("but TOML requires", "but hacluster requires"),
-        ..problem
-    })
+    decode(name, bytes).map_err(|problem| Problem { code: "HAC-E440", ..problem })
 }
 
 pub(super) fn unreadable(path: &Path, at: &SourceLocation, error: &std::io::Error) -> Problem {

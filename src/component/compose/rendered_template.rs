@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::problems::as_warning;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::base::span::{Source, SourceLocation, line_of};
 use crate::playbook::render::Renderer;
@@ -28,7 +29,7 @@ impl RenderedTemplate {
         if found.is_none() {
             let number = self.source.line_column(start).0;
             message +=
-                &format!(" (line {number} of the output of `hacluster render {} --on NODE`)", self.name);
+                &format!(" (line {number} of the output of `{HACLUSTER} render {} --on NODE`)", self.name);
         }
         let SourceLocation { source, span } = found.unwrap_or_else(|| file.clone());
         Problem { message, source, labels: vec![(span, String::new())], ..problem }

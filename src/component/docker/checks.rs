@@ -1,6 +1,7 @@
 //! Validation of `[docker]`.
 
 use crate::base::fix::Fix;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::component::postgres::checks::parameters::problem_at_key;
 use crate::component::service_parameters::built_in_table;
@@ -39,10 +40,11 @@ pub(crate) fn overlapping_subnet(inventory: &Inventory) -> Vec<Problem> {
         inventory.inside().into_iter().find(|other| subnet.range().overlap(other.range()).is_some());
     let problem = overlapping.map(|other| {
         let message = format!("the container network {subnet} overlaps the cluster's network {other}");
-        inventory.problem("HAC-E028", "docker.subnet", message).help(format!(
-            "write subnet = \"{}\" in [docker], or another private network",
-            free_network(inventory, "docker.subnet")
-        ))
+        inventory.problem("HAC-E028", "docker.subnet", message).help(
+            Hint::set("write", "subnet", format!("\"{}\"", free_network(inventory, "docker.subnet")))
+                .in_table("docker")
+                .then(", or another private network"),
+        )
     });
     problem.into_iter().collect()
 }

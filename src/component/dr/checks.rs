@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value as Json, json};
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::base::shell::quote;
 use crate::inventory::product::dr::{
@@ -61,9 +62,11 @@ pub(crate) fn own_settings(inventory: &Inventory) -> Vec<Problem> {
     }
     if !is_initial_primary(inventory) && other_regions(inventory).all(|(_, other)| is_delayed(other)) {
         let message = "this region has no region to copy, because all others are delayed";
-        problems.push(
-            inventory.problem("HAC-E290", "dr.initial_role", message).help("set initial_role = \"primary\""),
-        );
+        problems.push(inventory.problem("HAC-E290", "dr.initial_role", message).help(Hint::set(
+            "set",
+            "initial_role",
+            "\"primary\"",
+        )));
     }
     problems
 }

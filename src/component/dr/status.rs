@@ -3,6 +3,7 @@
 use serde_json::{Map, json};
 
 use super::facts::{RegionState, Role, SlotState, probe_script};
+use crate::base::printed_command::HACLUSTER;
 use crate::facts::Needs;
 use crate::inventory::product::dr::{other_regions, region_slot};
 use crate::inventory::{Host, Inventory};
@@ -37,7 +38,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
                 section
                     .findings
                     .problems
-                    .push(format!("region {name} is not streaming: run `hacluster dr status`"));
+                    .push(format!("region {name} is not streaming: run `{HACLUSTER} dr status`"));
             }
             standbys.insert(name.to_string(), json!(slot));
         }
@@ -66,9 +67,9 @@ pub(crate) fn describe_lag(slot: SlotState) -> String {
 
 pub(crate) fn standby_problem(name: &str, state: &RegionState) -> Option<String> {
     match state.role {
-        Role::Fenced => {
-            Some(format!("region {name} is fenced: `hacluster dr demote` makes it follow the primary region"))
-        }
+        Role::Fenced => Some(format!(
+            "region {name} is fenced: `{HACLUSTER} dr demote` makes it follow the primary region"
+        )),
         Role::Standby if !state.is_streaming() => {
             Some(format!("region {name} does not stream from a primary region"))
         }

@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use super::options::{self, is_url_path};
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::check::components::unmatched_selectors;
@@ -49,7 +50,7 @@ fn keys_without_edge(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
     let paths = HTTP_OPTIONS.into_iter().chain(["path"]).map(|key| route.table.path_of(key));
     let problem = |path: String| {
         let message = format!("`{path}` requires the table [edge]");
-        inventory.problem(CODE, &path, message).help("remove the line, or add [edge]")
+        inventory.problem(CODE, &path, message).help(Hint::remove_line().then(", or add [edge]"))
     };
     paths.filter(|path| inventory.is_written(path)).map(problem).collect()
 }
@@ -57,7 +58,8 @@ fn keys_without_edge(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
 fn unknown_auth_server(inventory: &Inventory, route: &Route<'_>) -> Option<Problem> {
     let path = route.table.path_of("forward_auth");
     let message = format!("`{path}` must be an http:// URL with an IPv4 address or the name of a route");
-    let help = "write \"http://10.0.0.5:9091/verify\", or \"http://NAME/verify\" with the `name` of an [[app]] or [[route]]";
+    let help = Hint::replace("write", "\"http://10.0.0.5:9091/verify\"")
+        .then(", or \"http://NAME/verify\" with the `name` of an [[app]] or [[route]]");
     (options::valid_auth_url(&route.table).is_some() && route.auth_server.is_none())
         .then(|| inventory.problem(CODE, &path, message).help(help))
 }
@@ -66,7 +68,8 @@ fn wildcard_without_certificate(inventory: &Inventory, route: &Route<'_>) -> Opt
     inventory.setting("edge.certificate").filter(|source| *source == "http01")?;
     let name = route.names.iter().find(|name| is_wildcard(name))?;
     let message = format!("an HTTP-01 challenge cannot issue a certificate for the wildcard {name}");
-    let help = "set certificate = \"dns01\", \"provided\" or \"self-signed\" in [edge], or list each name";
+    let help = Hint::set("set", "certificate", "\"dns01\"")
+        .then(", \"provided\" or \"self-signed\" in [edge], or list each name");
     Some(inventory.problem(CODE, &route.table.path_of("names"), message).help(help))
 }
 
@@ -97,28 +100,32 @@ fn duplicate(inventory: &Inventory, earlier: &Route<'_>, route: &Route<'_>) -> O
 }
 
 /// Returns the hint for an upstream that is an HTTP URL, names a node or has no port.
-fn upstream_hint(inventory: &Inventory, upstream: &str) -> Option<String> {
+fn upstream_hint(inventory: &Inventory, upstream: &str) -> Option<Hint> {
     let text = upstream.trim_start_matches("http://").trim_end_matches('/');
     let (name, port) = text.split_once(':').map_or((text, None), |(name, port)| (name, Some(port)));
     let node = inventory.hosts().into_iter().find(|host| host.name == name).map(|host| host.address);
     let address: Ipv4Addr = node.or_else(|| name.parse().ok())?;
     Some(match port {
-        Some(port) => format!("write \"{address}:{}\"", port.parse::<u16>().ok().filter(|port| *port > 0)?),
-        None => format!("write for example \"{address}:80\", with the port of the server"),
+        Some(port) => Hint::replace(
+            "write",
+            format!("\"{address}:{}\"", port.parse::<u16>().ok().filter(|port| *port > 0)?),
+        ),
+        None => Hint::replace("write for example", format!("\"{address}:80\""))
+            .then(", with the port of the server"),
     })
 }
 
 fn invalid_upstreams(inventory: &Inventory, route: &Route<'_>) -> Vec<Problem> {
     let (table, path) = (&route.table, route.table.path_of("upstreams"));
-    let help = "set upstreams = [\"10.0.0.5:3000\"], or `hosts` and `port`";
+    let help = Hint::set("set", "upstreams", "[\"10.0.0.5:3000\"]").then(", or `hosts` and `port`");
     let mut problems = unmatched_selectors(inventory, &table.path_of("hosts"), &table.texts("hosts"));
     if route.upstreams.is_empty() && problems.is_empty() {
-        problems.push(inventory.problem(CODE, &path, "the route has no upstream").help(help));
+        problems.push(inventory.problem(CODE, &path, "the route has no upstream").help(help.clone()));
     }
     for (index, upstream) in table.texts("upstreams").into_iter().enumerate() {
         if !upstream.parse::<SocketAddrV4>().is_ok_and(|address| address.port() > 0) {
             let message = "an upstream must be an IPv4 address and a port";
-            let help = upstream_hint(inventory, upstream).unwrap_or_else(|| help.to_owned());
+            let help = upstream_hint(inventory, upstream).unwrap_or_else(|| help.clone());
             problems.push(inventory.problem(CODE, &format!("{path}[{index}]"), message).help(help));
         }
     }

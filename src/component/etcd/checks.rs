@@ -1,5 +1,7 @@
 //! Inventory rules for the number, placement and timing of the etcd members.
 
+use crate::base::hint::Hint;
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::problem::Problem;
 use crate::inventory::{Host, Inventory};
 
@@ -27,8 +29,10 @@ pub(crate) fn manual_failover(inventory: &Inventory) -> Vec<Problem> {
     if !is_pair(inventory) {
         return Vec::new();
     }
-    let message = "two servers have no witness: if the primary's server fails, writes stop until you run \
-                   `hacluster failover`";
+    let message = static_message!(
+        "two servers have no witness: if the primary's server fails, writes stop until you run \
+                   `{HACLUSTER} failover`"
+    );
     let help = "for automatic failover, add a small third node with roles = [\"-postgres\", \"-patroni\", \"-keepalived\"]";
     vec![inventory.problem("HAC-W205", "node", message).warning().help(help)]
 }
@@ -67,21 +71,18 @@ pub(crate) fn etcd_layout(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Suggests a valid layout, given the number of etcd members outside the NAS.
-fn etcd_layout_hint(inventory: &Inventory, nodes: u32) -> String {
+fn etcd_layout_hint(inventory: &Inventory, nodes: u32) -> Hint {
     let better = (1..nodes).find(|nas| (nodes + nas) % 2 == 1 && nas * 2 < nodes + nas && nodes > 1);
     match better {
         Some(members) if inventory.truenas.enabled.on() && nodes == 3 => {
-            format!(
-                "write etcd_members = {members} in [truenas]: {nodes} + {members} members tolerate \
-                 losing any 2 nodes or the NAS"
-            )
+            Hint::set("write", "etcd_members", members)
+                .in_table("truenas")
+                .then(format!(": {nodes} + {members} members tolerate losing any 2 nodes or the NAS"))
         }
         Some(members) if inventory.truenas.enabled.on() => {
-            format!("write etcd_members = {members} in [truenas]")
+            Hint::set("write", "etcd_members", members).in_table("truenas")
         }
-        _ if nodes > 3 => {
-            "use an odd number of nodes, or write roles = [\"-etcd\"] for one of them".to_owned()
-        }
+        _ if nodes > 3 => "use an odd number of nodes, or write roles = [\"-etcd\"] for one of them".into(),
         _ => "use an odd number of nodes; three is typical".to_owned(),
     }
 }

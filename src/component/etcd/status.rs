@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::quorum::{majority, margin};
 use crate::component::etcd::checks::is_pair;
 use crate::component::etcd::group::{EtcdGroup, PATRONI_ETCD};
@@ -87,7 +88,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         let tone = if votes.margin <= 0 { LineSeverity::Warning } else { LineSeverity::Normal };
         let is_pair = is_pair(cluster.inventory);
         let summary = if is_pair && votes.total == 2 && votes.margin == 0 {
-            "2 of 2 alive: losing the primary's server requires `hacluster failover`".to_owned()
+            format!("2 of 2 alive: losing the primary's server requires `{HACLUSTER} failover`")
         } else {
             votes.summary()
         };
@@ -106,9 +107,9 @@ fn recovery_advice(etcd: &EtcdView, votes: &EtcdVotes, is_pair: bool) -> Option<
     let has_healthy_peer = etcd.peer_reports.values().any(|(_, is_healthy)| *is_healthy);
     let is_lost = votes.formed && etcd.leader.is_none() && etcd.healthy.is_empty() && !has_healthy_peer;
     (is_lost && !etcd.is_leader_unknown()).then_some(if is_pair {
-        "failover between two servers is manual: start the other server, or power it off and run `hacluster failover`"
+        static_message!("failover between two servers is manual: start the other server, or power it off and run `{HACLUSTER} failover`")
     } else {
-        "etcd has no quorum: start the members that are down, or run `hacluster failover` if they are lost permanently"
+        static_message!("etcd has no quorum: start the members that are down, or run `{HACLUSTER} failover` if they are lost permanently")
     })
 }
 
@@ -176,7 +177,7 @@ pub(crate) fn cluster_condition(
         |row: &&EtcdRow| planned.iter().any(|(name, peer)| row.name == *name || row.peer_urls.contains(peer));
     for row in etcd.members.iter().filter(|row| !is_planned(row)) {
         let name = if row.name.is_empty() { &row.id } else { &row.name };
-        let advice = "is not in the inventory: run `hacluster apply` to remove it";
+        let advice = static_message!("is not in the inventory: run `{HACLUSTER} apply` to remove it");
         condition.problems.push(format!("{title} member {name} {advice}"));
     }
     condition

@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::cluster::TlsVersion;
 use crate::inventory::product::destinations::entries;
@@ -52,7 +53,9 @@ pub(crate) fn tls_version(inventory: &Inventory) -> Vec<Problem> {
     let problem = |pool: &DeclaredTable<'_>| {
         let message =
             format!("Route 53 cannot check {} over TLS 1.3, so the name never fails over", pool.text("name"));
-        let help = "write min_tls_version = \"1.2\" in [cluster], or use check = \"tcp\" and port = 443 without `path`";
+        let help = Hint::set("write", "min_tls_version", "\"1.2\"")
+            .in_table("cluster")
+            .then(", or use check = \"tcp\" and port = 443 without `path`");
         let problem = inventory.problem("HAC-W423", &pool.path_of("check"), message).warning().help(help);
         problem.also(inventory.span("cluster.min_tls_version"), "requires TLS 1.3")
     };

@@ -1,5 +1,6 @@
 //! Inventory rules for the ingress.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::component::edge::options;
 use crate::inventory::Inventory;
@@ -16,7 +17,12 @@ pub(crate) fn single_ingress_replica(inventory: &Inventory) -> Vec<Problem> {
         return Vec::new();
     }
     let message = format!("`ingress.replicas` is {replicas}; a node failure stops HTTPS for minutes");
-    vec![inventory.problem("HAC-W047", "ingress.replicas", message).warning().help("write replicas = 2")]
+    vec![
+        inventory
+            .problem("HAC-W047", "ingress.replicas", message)
+            .warning()
+            .help(Hint::set("write", "replicas", "2")),
+    ]
 }
 
 /// Warns if a public certificate is requested without any host names to issue it for.
@@ -27,7 +33,8 @@ pub(crate) fn certificate_without_hostnames(inventory: &Inventory) -> Vec<Proble
         return Vec::new();
     }
     let message = "[ingress] has no `hostnames`, so no public CA can issue a certificate";
-    let help = "write hostnames = [\"app.example.org\"], or certificate = \"self-signed\"";
+    let help =
+        Hint::set("write", "hostnames", "[\"app.example.org\"]").then(", or certificate = \"self-signed\"");
     vec![inventory.problem("HAC-W114", "ingress", message).warning().help(help)]
 }
 
@@ -39,7 +46,7 @@ pub(crate) fn http_settings(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = wildcard_problems(inventory);
     if !(1..=MAX_UPLOAD_SECONDS).contains(&inventory.ingress.upload_timeout.0) {
         let message = "`ingress.upload_timeout` must be between one second and one day";
-        let help = "write upload_timeout = \"2h\", or remove the line";
+        let help = Hint::set("write", "upload_timeout", "\"2h\"").then(", or remove the line");
         problems.push(inventory.problem(CODE, "ingress.upload_timeout", message).help(help));
     }
     let mut apps = inventory.enabled_tables("app");
@@ -59,7 +66,8 @@ fn wildcard_problems(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     if ingress.certificate == Certificate::Http01 {
         let message = format!("an HTTP-01 challenge cannot issue a certificate for the wildcard {name}");
-        let help = "set certificate = \"dns01\", \"provided\" or \"self-signed\", or list each name";
+        let help = Hint::set("set", "certificate", "\"dns01\"")
+            .then(", \"provided\" or \"self-signed\", or list each name");
         problems.push(problem(CODE, message).help(help));
     }
     let inherits_names =

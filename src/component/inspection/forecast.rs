@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::support_dates::end_of_support;
 use super::trend::{MIN_SAMPLES, Trend, WINDOWS};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::shell::{quote, words};
 use crate::report::size::format_bytes;
 use crate::report::time::{DAY, format_span};
@@ -93,7 +94,7 @@ impl Forecast {
         for system in nodes.values().map(|limits| &limits.system).collect::<BTreeSet<_>>() {
             forecast.add_release(
                 system,
-                "install a newer release on one node at a time, and run `hacluster apply`",
+                static_message!("install a newer release on one node at a time, and run `{HACLUSTER} apply`"),
             );
         }
         for (release, remedy) in releases {
@@ -158,10 +159,10 @@ impl Gauge {
         let Some(sql) = &self.sql else {
             return match self.kind.as_str() {
                 "disk" => format!(
-                    "free or add space; `hacluster exec --on {node} -- du -xh -t 100M {}` lists large directories",
+                    "free or add space; `{HACLUSTER} exec --on {node} -- du -xh -t 100M {}` lists large directories",
                     quote(&self.subject)
                 ),
-                _ => "use a connection pool, or raise max_connections and run `hacluster apply`".to_owned(),
+                _ => format!("use a connection pool, or raise max_connections and run `{HACLUSTER} apply`"),
             };
         };
         let condition = match self.kind.as_str() {
@@ -175,7 +176,7 @@ impl Gauge {
         } else {
             format!("--component {} ", self.component)
         };
-        format!("{condition}run `hacluster psql {flag}{}`", words(["-d", &self.database, "-c", sql]))
+        format!("{condition}run `{HACLUSTER} psql {flag}{}`", words(["-d", &self.database, "-c", sql]))
     }
 
     fn format(&self, amount: f64) -> String {
@@ -191,11 +192,11 @@ impl Expiry {
         let (subject, remedy) = match self.kind.as_str() {
             "ca" => (
                 "the cluster's CA".to_owned(),
-                "start a rotation with `hacluster secrets rotate authority`".to_owned(),
+                format!("start a rotation with `{HACLUSTER} secrets rotate authority`"),
             ),
             "certificate" => (
                 "the first certificate of a service".to_owned(),
-                "run `hacluster apply` in the month before, which renews it".to_owned(),
+                format!("run `{HACLUSTER} apply` in the month before, which renews it"),
             ),
             "k3s_certificate" => (
                 format!("a K3s certificate of {node}"),
@@ -206,7 +207,7 @@ impl Expiry {
             }
             _ => (
                 format!("the certificate {path}"),
-                "supply a new certificate, and run `hacluster apply`".to_owned(),
+                format!("supply a new certificate, and run `{HACLUSTER} apply`"),
             ),
         };
         Prediction {

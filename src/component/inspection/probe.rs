@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::base::builtin;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::host_agent::{python_command, python_modules};
 use crate::component::pgbackrest::Instance;
@@ -85,7 +86,7 @@ impl Probe<'_> {
             let causes: String =
                 all.gaps.iter().map(|gap| format!("\n{}: {}", gap.node, gap.message)).collect();
             let failure = Failure::new(Reason::Unreachable, format!("cannot read any node{causes}"));
-            return Err(failure.hint("check the connections with `hacluster status`"));
+            return Err(failure.hint(format!("check the connections with `{HACLUSTER} status`")));
         }
         Ok(all)
     }

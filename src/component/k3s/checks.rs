@@ -1,5 +1,6 @@
 //! Inventory rules for the K3s servers, their roles and their networks.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::check::networks::free_network;
 use crate::inventory::component::is_enabled;
@@ -20,8 +21,8 @@ pub(crate) fn unknown_disabled_components(inventory: &Inventory) -> Vec<Problem>
             continue;
         }
         let help = match nearest(name, PACKAGED_COMPONENTS.into_iter()) {
-            Some(near) => format!("did you mean \"{near}\"?"),
-            None => format!("remove the name, or use one of: {}", PACKAGED_COMPONENTS.join(", ")),
+            Some(near) => Hint::replace("did you mean", format!("\"{near}\"")).then("?"),
+            None => format!("remove the name, or use one of: {}", PACKAGED_COMPONENTS.join(", ")).into(),
         };
         let message = format!("K3s has no packaged component \"{name}\" to disable");
         problems.push(
@@ -95,8 +96,13 @@ pub(crate) fn overlapping_k3s_networks(inventory: &Inventory) -> Vec<Problem> {
             let key = path.trim_start_matches("k3s.");
             let free = free_network(inventory, path);
             let problem = problem.also(inventory.span(other_path), other.to_owned());
-            problems
-                .push(problem.help(format!("write {key} = \"{free}\" in [k3s], or another private network")));
+            problems.push(
+                problem.help(
+                    Hint::set("write", key, format!("\"{free}\""))
+                        .in_table("k3s")
+                        .then(", or another private network"),
+                ),
+            );
         }
     }
     problems

@@ -1,5 +1,6 @@
 //! Rules for `[kamal]` that involve other tables.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::destinations::built_in_tables;
 use crate::inventory::product::postgres::objects::PostgresInstance;
@@ -13,8 +14,8 @@ pub(crate) fn hardened_sshd(inventory: &Inventory) -> Vec<Problem> {
     }
     let message =
         "Kamal cannot log in to a hardened Debian 13 node, or use its local registry on any hardened node";
-    let help =
-        "write hardened = false; on Debian 12 or Ubuntu with a remote registry, acknowledge this warning";
+    let help = Hint::set("write", "hardened", "false")
+        .then("; on Debian 12 or Ubuntu with a remote registry, acknowledge this warning");
     let problem = inventory.problem("HAC-W417", "ssh.hardened", message).warning().help(help);
     vec![problem.also(inventory.span("kamal"), "Kamal is enabled here")]
 }

@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::{AddressRange, Cidr, Inventory};
 
@@ -129,7 +130,10 @@ pub(crate) fn servicelb_conflict(inventory: &Inventory) -> Vec<Problem> {
             "`k3s.disable` does not include servicelb, the K3s load balancer, which conflicts with MetalLB";
         let problem = inventory.problem("HAC-E047", "k3s.disable", message);
         let disabled = inventory.k3s.disable.iter().map(|name| &**name).chain(["servicelb"]);
-        problems.push(problem.help(format!("write disable = [{}] in [k3s]", quoted_list(disabled))));
+        problems.push(
+            problem
+                .help(Hint::set("write", "disable", format!("[{}]", quoted_list(disabled))).in_table("k3s")),
+        );
     }
     problems
 }

@@ -7,6 +7,7 @@ use data_encoding::BASE64;
 use serde_json::Value;
 
 use crate::base::fix::Fix;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::component::postgres::checks::parameters::problem_at_key;
 use crate::inventory::check::networks::container_networks;
@@ -45,7 +46,8 @@ pub(crate) fn ssh_through_overlay(inventory: &Inventory) -> Vec<Problem> {
     let mut problems: Vec<_> = inventory.hosts().iter().filter(depends_on_overlay).map(problem).collect();
     if admits_ssh_only_from(inventory, subnet) {
         let message = "`firewall.ssh_from` admits only the overlay, which hacluster does not use for SSH";
-        let help = "write for example ssh_from = [\"203.0.113.0/24\"], the network from which you connect";
+        let help = Hint::set("write for example", "ssh_from", "[\"203.0.113.0/24\"]")
+            .then(", the network from which you connect");
         problems.push(inventory.problem(CODE, "firewall.ssh_from", message).help(help));
     }
     problems
@@ -85,17 +87,17 @@ pub(crate) fn management_settings(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Returns the message and the hint for a management subnet that cannot hold the nodes.
-fn unusable_subnet(inventory: &Inventory, management: ManagementOverlay) -> Option<(String, &'static str)> {
+fn unusable_subnet(inventory: &Inventory, management: ManagementOverlay) -> Option<(String, Hint)> {
     let subnet = management.subnet;
     let containers = container_networks(inventory).into_iter().map(|(_, name, network)| (name, network));
     let mut networks = inventory.lans().map(|lan| ("the LAN", lan.subnet)).chain(containers);
     if let Some((name, network)) = networks.find(|(_, other)| other.range().overlap(subnet.range()).is_some())
     {
         let message = format!("the management subnet {subnet} overlaps {name} {network}");
-        return Some((message, "choose a network that neither the nodes nor the operators use"));
+        return Some((message, "choose a network that neither the nodes nor the operators use".into()));
     }
     if management.overlay == TAILSCALE {
-        let help = "write management_subnet = \"100.64.0.0/10\"";
+        let help = Hint::set("write", "management_subnet", "\"100.64.0.0/10\"");
         return (!tailnet().includes(subnet))
             .then(|| (format!("Tailscale assigns no addresses in {subnet}"), help));
     }
@@ -105,7 +107,7 @@ fn unusable_subnet(inventory: &Inventory, management: ManagementOverlay) -> Opti
     let address = management.address_of(host.address);
     let message =
         format!("{} would get the overlay address {address}, which is reserved or taken", host.name);
-    Some((message, "choose a larger subnet; a node's overlay address ends like its LAN address"))
+    Some((message, "choose a larger subnet; a node's overlay address ends like its LAN address".into()))
 }
 
 /// Returns the network from which Tailscale assigns addresses.
@@ -117,7 +119,7 @@ fn tailnet() -> Cidr {
 pub(crate) fn incompatible_settings(inventory: &Inventory) -> Vec<Problem> {
     let Some(overlay) = Overlay::of(inventory) else { return Vec::new() };
     let mut problems = Vec::new();
-    let mut reject = |path: &str, help: &str| {
+    let mut reject = |path: &str, help: Hint| {
         if inventory.is_written(path) {
             let message = format!("`{path}` cannot be combined with [{}]", overlay.name);
             problems.push(inventory.problem(CODE, path, message).help(help));
@@ -126,30 +128,31 @@ pub(crate) fn incompatible_settings(inventory: &Inventory) -> Vec<Problem> {
     for path in ["vip.database", "vip.ingress", "vip.edge", "vip.kubernetes", "metallb.pool"] {
         reject(
             path,
-            "remove the line, because a VIP requires ARP; [haproxy] routes to the primary without one. An overlay with `management_subnet` allows VIPs",
+            Hint::remove_line().then(", because a VIP requires ARP; [haproxy] routes to the primary without one. An overlay with `management_subnet` allows VIPs"),
         );
     }
     reject(
         "site[0].subnet",
-        "remove [[site]] and set `site` on each node; all nodes share the overlay's subnet",
+        "remove [[site]] and set `site` on each node; all nodes share the overlay's subnet".into(),
     );
     if inventory.truenas.enabled.on() {
-        reject("truenas.address", "declare the machine as a [[node]]");
+        reject("truenas.address", "declare the machine as a [[node]]".into());
     }
     if overlay == WIREGUARD && inventory.has_built_in(TAILSCALE.name) {
-        reject(TAILSCALE.name, "remove one of the two tables");
+        reject(TAILSCALE.name, "remove one of the two tables".into());
     }
-    reject("network.gateway", "remove the line; [network] describes the overlay, which has no gateway");
-    reject(&format!("{}.hosts", overlay.name), "remove the line; every node joins the overlay");
-    let interface_help = format!("remove the line; the services use {}", overlay.interface);
-    reject("network.interface", &interface_help);
+    reject(
+        "network.gateway",
+        Hint::remove_line().then("; [network] describes the overlay, which has no gateway"),
+    );
+    reject(&format!("{}.hosts", overlay.name), Hint::remove_line().then("; every node joins the overlay"));
+    let interface_help = Hint::remove_line().then(format!("; the services use {}", overlay.interface));
+    reject("network.interface", interface_help.clone());
     for host in inventory.hosts() {
-        reject(&format!("{}.interface", host.path), &interface_help);
+        reject(&format!("{}.interface", host.path), interface_help.clone());
         if !host.has(overlay.name) {
-            reject(
-                &format!("{}.roles", host.path),
-                "remove the line or the overlay's entry; every node joins the overlay",
-            );
+            let help = Hint::remove_line().then(" or the overlay's entry; every node joins the overlay");
+            reject(&format!("{}.roles", host.path), help);
         }
     }
     problems

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::pending_setting::{PendingSetting, pending_settings};
 use super::synchronous::{SynchronousSettings, is_synchronous_standby};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::facts::services::patroni::{PatroniRow, PatroniView};
 use crate::facts::{Health, View};
 use crate::playbook::group::member_summary::{MemberSummary, summarize_members};
@@ -19,7 +20,7 @@ const MAX_CANDIDATE_LAG: u64 = 1 << 20;
 /// Returns a refusal if Patroni is paused, because an operator is then working on the cluster.
 fn pause_refusal(patroni: &PatroniView) -> Option<Refusal> {
     let is_paused = patroni.config.as_ref().is_some_and(|config| config["pause"] == true);
-    let message = "Patroni is paused: run `hacluster maintenance off` first";
+    let message = static_message!("Patroni is paused: run `{HACLUSTER} maintenance off` first");
     is_paused.then(|| Refusal::new(RefusalReason::Paused, message))
 }
 

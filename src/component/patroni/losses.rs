@@ -3,6 +3,7 @@
 
 use serde_json::json;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::component::etcd::checks::is_pair;
 use crate::inventory::{Host, Inventory, Loss};
 use crate::report::faults::{LossOutcome, QuorumLosses};
@@ -91,7 +92,7 @@ fn availability(inventory: &Inventory, has_primary: bool, has_server: bool) -> &
 /// Describes the loss of one of two servers, which depends on the role that the server had.
 fn pair_outcome(inventory: &Inventory) -> &'static str {
     synchronous_restriction(inventory, 0, 1)
-        .unwrap_or("replica lost: writes continue; primary lost: run `hacluster failover`")
+        .unwrap_or(static_message!("replica lost: writes continue; primary lost: run `{HACLUSTER} failover`"))
 }
 
 /// Returns whether the remaining hosts can elect a primary after the `lost` hosts fail.
@@ -149,8 +150,10 @@ fn replica_loss(inventory: &Inventory) -> &'static str {
 }
 
 fn pair_losses(inventory: &Inventory) -> QuorumLosses {
-    let timing_text = "Losing the primary's server stops writes until it returns or you run `hacluster failover`.\n\
-                       If the replica's server is lost, the primary removes its vote and continues alone.";
+    let timing_text = static_message!(
+        "Losing the primary's server stops writes until it returns or you run `{HACLUSTER} failover`.\n\
+                       If the replica's server is lost, the primary removes its vote and continues alone."
+    );
     let losses =
         QuorumLosses::new("postgres", "PostgreSQL", inventory.votes(), |_, _| pair_outcome(inventory));
     QuorumLosses { timing_text: timing_text.to_owned(), ..losses }

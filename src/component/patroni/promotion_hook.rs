@@ -2,25 +2,23 @@
 //!
 //! Patroni gives up the leader lock if the hook fails, and its REST API does not show why.
 
-use crate::base::shell::words;
+use crate::base::printed_command::HACLUSTER;
 use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
 use crate::report::section::StatusContext;
 
-fn query() -> String {
-    words(["perl", "-e", include_str!("promotion_hook.pl")])
-}
+const PROGRAM: &str = include_str!("promotion_hook.pl");
 
 pub(crate) fn add_needs(host: &Host, needs: &mut Needs) {
     if host.has("patroni") {
-        needs.queries.insert(query());
+        needs.add_perl_query(PROGRAM, &[]);
     }
 }
 
 /// Returns one message for each member whose hook is missing, or failed while there is no primary.
 pub(super) fn problems(cluster: &StatusContext<'_>) -> Vec<String> {
     let has_primary = cluster.view.services.patroni.leader().is_some();
-    let problem = |host: &Host| match cluster.facts.get(&host.name)?.query_outputs.get(&query())? {
+    let problem = |host: &Host| match cluster.facts.get(&host.name)?.query_outputs.get(PROGRAM)? {
         Fact::Present(output) => describe(&host.name, output, has_primary),
         _ => None,
     };
@@ -29,7 +27,7 @@ pub(super) fn problems(cluster: &StatusContext<'_>) -> Vec<String> {
 
 fn describe(host: &str, output: &str, has_primary: bool) -> Option<String> {
     let cause = match output.split_whitespace().collect::<Vec<_>>()[..] {
-        ["missing", hook] => format!("{hook} is missing or not executable; run `hacluster apply`"),
+        ["missing", hook] => format!("{hook} is missing or not executable; run `{HACLUSTER} apply`"),
         // Once another member is the primary, an earlier failure of the hook no longer matters.
         ["failed", hook, status] if !has_primary => {
             format!("{hook} exited with status {status}; see `journalctl -u patroni` on {host}")

@@ -9,10 +9,9 @@ use crate::component::patroni::rest::{PATRONI_API, PatroniClient};
 use crate::facts::services::patroni::PatroniEndpoint;
 use crate::facts::services::postgres::PostgresServer;
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::playbook::resource::change::{
-    ActualState, Change, Fields, fields, format_pending_action, parse_pending_reason,
-};
+use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
 use crate::playbook::resource::package_update::update_restart_reason;
+use crate::playbook::resource::{PendingAction, RestartReason, ServiceAction};
 use crate::playbook::resource::{
     Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script, Unit,
 };
@@ -149,10 +148,8 @@ impl ResourceKind for PatroniRestart {
         let is_pending = member.is_some_and(|member| member["pending_restart"] == true);
         let overdue = update_restart_reason(&self.packages, member.and_then(postmaster_start_time), host);
         let manual_options = manual_start_options(self.server.as_ref(), host);
-        let reason =
-            manual_options.as_ref().map(|options| format!("it was started with {options}")).or(overdue);
-        let pending =
-            (is_pending || reason.is_some()).then(|| format_pending_action("restart", reason.as_deref()));
+        let reason = manual_options.as_deref().map(RestartReason::StartOptions).or(overdue);
+        let pending = (is_pending || reason.is_some()).then(|| ServiceAction::Restart.to_field(reason));
         ActualState::Fields(fields([
             (Unit::CONFIGURATION, pending.as_deref().unwrap_or("current")),
             (COMMAND_LINE_FIELD, manual_options.as_deref().unwrap_or(STARTED_BY_PATRONI)),
@@ -164,7 +161,7 @@ impl ResourceKind for PatroniRestart {
     /// unconditional, because Patroni is unaware of package updates.
     fn apply_script(&self, change: &Change) -> Script {
         let is_unconditional =
-            change.fields().iter().any(|field| parse_pending_reason(&field.from).is_some());
+            PendingAction::among(change.fields()).is_some_and(|pending| pending.reason.is_some());
         let mut body = json!({ "timeout": START_SECONDS });
         if !is_unconditional {
             body["restart_pending"] = json!(true);

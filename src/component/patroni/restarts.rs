@@ -12,6 +12,7 @@ use crate::facts::{Health, View};
 use crate::plan::{Assessment, Plan, RestartPredictor, package_updates};
 use crate::playbook::expand::Resource;
 use crate::playbook::group::{GroupId, Handover};
+use crate::playbook::resource::ServiceAction;
 use crate::playbook::resource::{Change, FieldChange, Kind};
 
 /// The restarts of PostgreSQL, which Patroni performs.
@@ -189,7 +190,7 @@ fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View
     let may_need_restart =
         || PatroniConfig::parameters(&configuration.change).any(|(name, ..)| needs_restart(name).is_none());
     if is_pending {
-        assessment.add_pending_action("restart", &configuration.id);
+        assessment.add_pending_action(ServiceAction::Restart, &configuration.id);
     } else if may_need_restart() {
         assessment.change = Change::Late(format!("known after {}", configuration.id));
     } else if !matches!(assessment.change, Change::Unreadable(_)) {

@@ -2,11 +2,15 @@
 //!
 //! pgBackRest only warns of them: it stores the backup with the damaged pages, and exits successfully.
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use serde::Deserialize;
 
 /// The action that ends the report of a damaged backup.
-pub(crate) const DAMAGE_REMEDY: &str =
-    "repair the data (see \"Damaged pages\" in the backup guide), then run `hacluster backup now --full`";
+pub(crate) fn damage_remedy() -> &'static str {
+    static_message!(
+        "repair the data (see \"Damaged pages\" in the backup guide), then run `{HACLUSTER} backup now --full`"
+    )
+}
 
 /// The page checksum errors of a stanza's newest backup.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]

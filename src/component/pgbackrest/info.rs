@@ -4,6 +4,7 @@
 use serde::Deserialize;
 
 use crate::base::builtin;
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::shell::quote;
 
 /// Returns the program as one shell word.
@@ -68,7 +69,9 @@ impl StanzaInfo {
     pub(super) fn readable(self) -> Result<Self, String> {
         let cause = match self.state {
             RepositoryState::Readable => return Ok(self),
-            RepositoryState::Empty => "the repository is empty; `hacluster apply` sets it up",
+            RepositoryState::Empty => {
+                static_message!("the repository is empty; `{HACLUSTER} apply` sets it up")
+            }
             RepositoryState::Unreadable => {
                 self.message.lines().next().unwrap_or("the repository cannot be read")
             }

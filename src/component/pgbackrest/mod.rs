@@ -25,7 +25,7 @@ mod tests;
 mod wal;
 
 pub(crate) use catalog::{Catalog, History};
-pub(crate) use damage::{DAMAGE_REMEDY, Damage};
+pub(crate) use damage::{Damage, damage_remedy};
 pub(crate) use drill::{archive_wal_script, corrupt_backup_script, rows_at_restore_point_script};
 pub(crate) use instance::{Instance, server_modules, temporary_instance_agent};
 pub(crate) use maintenance::{

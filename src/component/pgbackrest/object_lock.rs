@@ -5,6 +5,7 @@
 
 use serde_json::Value;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::value::schedule::longest_gap_days;
@@ -28,8 +29,8 @@ pub(crate) fn lock_period(inventory: &Inventory) -> Vec<Problem> {
     let offsite = text("backup.offsite");
     if !inventory.has_built_in("backup") || (text("backup.repository") != Some("s3") && offsite.is_none()) {
         let message = format!("`{KEY}` protects the backups of PostgreSQL, but none are in this bucket");
-        let help =
-            "remove the line, or store the backups in this bucket with `repository` or `offsite` in [backup]";
+        let help = Hint::remove_line()
+            .then(", or store the backups in this bucket with `repository` or `offsite` in [backup]");
         return vec![inventory.problem(CODE, KEY, message).help(help)];
     }
     let gap: Option<u32> = text("backup.full").into_iter().chain(offsite).map(longest_gap_days).sum();

@@ -7,8 +7,11 @@ use serde_json::{Value, json};
 use super::catalog::{BackupSet, Catalog, History};
 use super::target_time::format_time;
 use super::wal::Lsn;
+use crate::base::printed_command::{HACLUSTER, static_message};
 
-const LIST_HINT: &str = "`hacluster backup list` shows the backups and the recoverable ranges";
+fn list_hint() -> &'static str {
+    static_message!("`{HACLUSTER} backup list` shows the backups and the recoverable ranges")
+}
 
 /// The point at which WAL replay stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +48,7 @@ pub(crate) struct Unresolvable {
 
 impl Unresolvable {
     pub(crate) fn new(message: impl Into<String>) -> Self {
-        Self { message: message.into(), hint: LIST_HINT.to_owned() }
+        Self { message: message.into(), hint: list_hint().to_owned() }
     }
 }
 

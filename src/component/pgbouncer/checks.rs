@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::component::postgres::checks::objects::KnownNames;
 use crate::component::service_parameters::built_in_table;
@@ -86,8 +87,8 @@ pub(crate) fn console_names(inventory: &Inventory) -> Vec<Problem> {
         })?;
         let message =
             format!("{pooler} connects the clients of the database \"{name}\" to its own admin console");
-        let help =
-            format!("write name = \"{name}_data\"; rename an existing database first with ALTER DATABASE");
+        let help = Hint::set("write", "name", format!("\"{name}_data\""))
+            .then("; rename an existing database first with ALTER DATABASE");
         Some(
             inventory
                 .problem("HAC-W420", &format!("postgres.database[{index}].name"), message)

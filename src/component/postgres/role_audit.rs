@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::base::sql::{identifier, parse_tokens, split_list, token, unquote};
 use crate::component::postgres::psql::primary_facts;
@@ -154,7 +155,7 @@ impl ResourceKind for PostgresRoleAudit {
                 ""
             };
         Change::Refused(format!(
-            "undeclared privileges of {}: {declare}revoke them with `hacluster apply {}`",
+            "undeclared privileges of {}: {declare}revoke them with `{HACLUSTER} apply {}`",
             describe_roles(&found),
             adopt.join(" ")
         ))

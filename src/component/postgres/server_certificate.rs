@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::problem::Problem;
 use crate::facts::{Facts, Needs};
 use crate::inventory::{Host, Inventory, SecretName};
@@ -77,8 +78,9 @@ impl<'a> ServerCertificate<'a> {
             // These files are world-readable on the nodes, so they must not contain a private key.
             let count = split_bundle(pem?).len();
             let is_valid = count > 0 && count == pem?.matches("-----BEGIN ").count();
-            let help =
-                "store the certificates, without a private key, with `hacluster secrets set NAME < FILE`";
+            let help = static_message!(
+                "store the certificates, without a private key, with `{HACLUSTER} secrets set NAME < FILE`"
+            );
             (!is_valid).then(|| self.invalid(key, "must consist of certificates in PEM format", help))
         })
     }
@@ -104,7 +106,7 @@ impl<'a> ServerCertificate<'a> {
         if leaf.not_after <= now {
             return invalid(
                 "has expired",
-                "store a renewed certificate with `hacluster secrets set NAME < FILE`",
+                static_message!("store a renewed certificate with `{HACLUSTER} secrets set NAME < FILE`"),
             );
         }
         if !leaf.supports_channel_binding() {

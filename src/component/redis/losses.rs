@@ -1,12 +1,13 @@
 //! The effect of a lost node on Redis with a standby, for `explain faults`.
 
 use super::config::standby_pair;
+use crate::base::printed_command::HACLUSTER;
 use crate::inventory::Inventory;
 use crate::report::faults::LossOutcome;
 
 pub(crate) fn single_loss(inventory: &Inventory) -> Option<LossOutcome> {
     let description =
-        "if the primary is lost, writes stop until you run `hacluster redis promote`".to_owned();
+        format!("if the primary is lost, writes stop until you run `{HACLUSTER} redis promote`");
     standby_pair(inventory).map(|_| LossOutcome { component: "redis", description })
 }
 

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::config::standby_pair;
 use super::facts::{RedisRole, RedisState, SCRIPT};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
@@ -47,7 +48,9 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         [] => add_missing_primary(&mut section, [first, second]),
         _ => {
             section.lines.push(("Redis primary", pair.join(", "), LineSeverity::Critical));
-            let problem = "both Redis nodes are primaries; choose one with `hacluster redis promote NODE`";
+            let problem = static_message!(
+                "both Redis nodes are primaries; choose one with `{HACLUSTER} redis promote NODE`"
+            );
             section.findings.problems.push(problem.to_owned());
         }
     }
@@ -78,7 +81,7 @@ fn add_missing_primary(section: &mut StatusSection, nodes: [Node<'_>; 2]) {
     let candidates = known.filter(|(_, state)| state.role == RedisRole::ReadOnly && state.generation > 0);
     section.findings.problems.push(match candidates.max_by_key(|(_, state)| state.generation) {
         Some((host, _)) => {
-            format!("Redis has no primary; to fail over, run `hacluster redis promote {host}`")
+            format!("Redis has no primary; to fail over, run `{HACLUSTER} redis promote {host}`")
         }
         None => "Redis has no primary".to_owned(),
     });

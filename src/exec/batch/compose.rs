@@ -115,7 +115,7 @@ fn build_step(
     let pending_restarts = assessment
         .notified_units(resources)
         .iter()
-        .filter_map(|(unit, on)| on.action_name().map(|word| (unit.clone(), word)));
+        .filter_map(|(unit, on)| on.action().map(|action| (unit.clone(), action.name())));
     BatchStep {
         ids: vec![assessment.id.to_string()],
         script: guard.map_or(script.clone(), |id| with_revert_timer(id, unit.as_deref(), &script)),

@@ -13,7 +13,7 @@ use crate::facts::{Fact, Facts, PackageFact, UnitFact};
 use crate::plan::{ObservedState, Plan};
 use crate::playbook;
 use crate::playbook::group::GroupId;
-use crate::playbook::resource::{Change, FieldChange, Kind};
+use crate::playbook::resource::{Change, Kind, PendingAction};
 
 const HOSTS: [&str; 4] = ["node1", "node2", "node3", "nas"];
 const NOW: u64 = 1_790_000_000;
@@ -92,7 +92,7 @@ fn mark_running(facts: &mut Facts, own: serde_json::Value) {
 /// host prefix.
 fn restarts(plan: &Plan) -> BTreeMap<String, usize> {
     let mut found = BTreeMap::new();
-    let update = |field: &FieldChange| field.to.contains("/package:") || field.from.contains(": ");
+    let update = |pending: PendingAction<'_>| pending.updated_package().is_some();
     for assessment in plan
         .changes()
         .filter(|a| a.kind.manage().is_disrupted_by(&a.change) && a.pending_action().is_some_and(update))
@@ -197,15 +197,15 @@ fn manual_update_causes_a_pending_restart_of_older_services() {
     }
     let plan = plan(&cluster, &observed);
     let pending_restart =
-        |id: &str| plan.changes().find(|a| a.id == id).and_then(|a| Some(a.pending_action()?.from.clone()));
+        |id: &str| plan.changes().find(|a| a.id == id).and_then(|a| Some(a.pending_action()?.to_string()));
     let restart_reason = |id: &str| pending_restart(id).unwrap_or_default();
     assert_eq!(
         restart_reason("node2/patroni_restart:pending-restart"),
-        "owes a restart: postgresql-17 was updated to 9 after it started"
+        "restart: postgresql-17 was updated to 9 after it started"
     );
     assert_eq!(
         restart_reason("nas/unit:etcd-patroni@nas-b.service"),
-        "owes a restart: etcd-server was updated to 9 after it started"
+        "restart: etcd-server was updated to 9 after it started"
     );
     assert_eq!(restarts(&plan).values().sum::<usize>(), 3);
     insta::assert_snapshot!(effect_starting_with(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: node2");

@@ -18,7 +18,7 @@ use crate::exec::mutex::lock;
 use crate::exec::summary::{RunSummary, now};
 use crate::facts::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE};
 use crate::plan::ledger::{Ledger, LedgerHeader, OwnedResource, VERSION};
-use crate::plan::{Assessment, CURRENT_AFTER_PREFIX, Plan};
+use crate::plan::{Assessment, Plan};
 use crate::playbook::resource::{Change, Kind, PRELUDE};
 
 /// The time limit for writing a ledger, which is only a few kilobytes.
@@ -197,9 +197,8 @@ impl Worker<'_> {
         self.count_rollbacks_as_failed(&remaining, summary);
         let is_reported = |id: &str| summary.explains(id);
         // A pending restart is expected if the change that causes it was not applied.
-        let follows_reported = |a: &&Assessment| {
-            a.pending_action().and_then(|f| f.to.strip_prefix(CURRENT_AFTER_PREFIX)).is_some_and(is_reported)
-        };
+        let follows_reported =
+            |a: &&Assessment| a.pending_action().and_then(|pending| pending.after).is_some_and(is_reported);
         let differing =
             plan.changes().filter(|a| a.change.needs_work() && !matches!(a.change, Change::Late(_)));
         let differing = differing.filter(|a| !follows_reported(a) && !is_reported(&a.id));

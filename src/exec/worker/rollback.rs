@@ -17,6 +17,7 @@ use futures_util::future::join_all;
 
 use super::Worker;
 use super::health_poll::{VERIFY_SECONDS, pause_after_poll};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::shell::quote;
 use crate::exec::batch::BatchStep;
 use crate::exec::batch::step_result::failure_message;
@@ -270,8 +271,10 @@ impl Worker<'_> {
     pub(crate) async fn resolve_unverified_changes(&self) {
         self.commit_or_roll_back(None, true).await;
         if self.rollback_tasks(None).iter().any(|task| task.change.status == VerificationStatus::Pending) {
-            let text = "settings were changed, but some members still have a pending restart: the next \
-                        `hacluster apply` continues the rolling restart";
+            let text = static_message!(
+                "settings were changed, but some members still have a pending restart: the next \
+                        `{HACLUSTER} apply` continues the rolling restart"
+            );
             self.sink.event(Event::Note { text: text.to_owned() });
         }
     }

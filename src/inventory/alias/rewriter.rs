@@ -9,6 +9,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::deprecation_message;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::base::span::Source;
 
@@ -123,7 +124,9 @@ impl<'a, 't> Rewriter<'a, 't> {
     /// Records a deprecation warning at `path`.
     pub fn warn(&mut self, code: &'static str, path: &[Segment], message: String) {
         let problem = Problem::error(self.source, code, self.span(path), message).warning();
-        self.upgrade.deprecations.push(problem.help("run `hacluster fmt --upgrade` to update the file"));
+        self.upgrade
+            .deprecations
+            .push(problem.help(format!("run `{HACLUSTER} fmt --upgrade` to update the file")));
     }
 
     /// Records an error at `path`.

@@ -1,5 +1,7 @@
 //! Checks that `cluster.acknowledged_warnings` lists only codes of warnings.
 
+use crate::base::hint::Hint;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::codes::codes;
@@ -15,11 +17,11 @@ pub(crate) fn known_codes(inventory: &Inventory) -> Vec<Problem> {
         let suggestion =
             known.iter().find(|known| spellings.iter().any(|code| known.eq_ignore_ascii_case(code)));
         let help = match suggestion {
-            Some(suggestion) => format!("write {suggestion:?}"),
+            Some(suggestion) => Hint::replace("write", format!("{suggestion:?}")),
             None if code.starts_with("HAC-E") => {
-                "remove the code from `acknowledged_warnings`; errors cannot be acknowledged and must be corrected".to_owned()
+                "remove the code from `acknowledged_warnings`; errors cannot be acknowledged and must be corrected".into()
             }
-            None => "remove the code from `acknowledged_warnings`, or copy the code that `hacluster validate` shows".to_owned(),
+            None => format!("remove the code from `acknowledged_warnings`, or copy the code that `{HACLUSTER} validate` shows"),
         };
         let path = format!("cluster.acknowledged_warnings[{index}]");
         inventory.problem("HAC-E017", &path, format!("{code:?} is not the code of a warning")).help(help)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::{Cidr, Inventory, Lan};
 
@@ -63,7 +64,11 @@ pub(crate) fn wrong_subnet(inventory: &Inventory) -> Vec<Problem> {
     let message = format!("no node is in the subnet {subnet}");
     let problem = inventory.problem("HAC-E022", "network.subnet", message);
     let problem = problem.also(inventory.span(&first.path), first.description);
-    vec![problem.help(format!("write subnet = \"{suggestion}\", the network of the nodes"))]
+    vec![
+        problem.help(
+            Hint::set("write", "subnet", format!("\"{suggestion}\"")).then(", the network of the nodes"),
+        ),
+    ]
 }
 
 pub(crate) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
@@ -89,7 +94,7 @@ pub(crate) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) ->
         let problem = problem.also(inventory.span(&format!("{path}.subnet")), "the subnet");
         let help = "VIPs rely on ARP, so all nodes must share a LAN (layer 2)";
         let site = if outside { "; a node on another LAN needs a [[site]]" } else { "" };
-        problems.push(problem.help(format!("{help}{site}; {}", free.hint(&machine.path, address))));
+        problems.push(problem.help(format!("{help}{site}; {}", free.hint(&machine.path, address).text)));
     }
     problems.extend(gateways_outside_subnet(inventory));
     problems

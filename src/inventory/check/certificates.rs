@@ -1,6 +1,7 @@
 //! Finds the host names for which the edge or the ingress cannot get a certificate.
 
 use super::access::quoted_list;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::destinations::{entries, has_public_edge_ca};
@@ -49,9 +50,9 @@ pub(crate) fn private_names(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("Let's Encrypt issues no certificate for the private name {name}");
         let has_dns_keys = table == "edge" && inventory.is_written("edge.dns_token");
         let cleanup = if has_dns_keys { " and remove its `dns_` keys" } else { "" };
-        let help = format!(
-            "write certificate = \"self-signed\" in [{table}]{cleanup}, or use a name in a public domain"
-        );
+        let help = Hint::set("write", "certificate", "\"self-signed\"")
+            .in_table(table)
+            .then(format!("{cleanup}, or use a name in a public domain"));
         Some(inventory.problem(CODE, &path, message).warning().help(help))
     };
     [("edge", of_edge), ("ingress", of_ingress)].into_iter().filter_map(problem).collect()
@@ -68,7 +69,7 @@ pub(crate) fn behind_tunnel(inventory: &Inventory) -> Vec<Problem> {
         let message =
             "an HTTP challenge cannot pass the Cloudflare tunnel until the ingress has a valid certificate";
         let problem = inventory.problem(CODE, "ingress.certificate", message).warning();
-        problems.push(problem.help("write certificate = \"dns01\""));
+        problems.push(problem.help(Hint::set("write", "certificate", "\"dns01\"")));
     }
     let is_covered = |name: &str| {
         let wildcard = name.split_once('.').map(|(_, domain)| format!("*.{domain}")).unwrap_or_default();
@@ -84,7 +85,7 @@ pub(crate) fn behind_tunnel(inventory: &Inventory) -> Vec<Problem> {
             "the tunnel cannot forward {name}, because the certificate of the ingress lacks that name"
         );
         let all = ingress.hostnames.iter().map(|name| &**name).chain(missing.iter().map(|name| &***name));
-        let help = format!("write hostnames = [{}]", quoted_list(all));
+        let help = Hint::set("write", "hostnames", format!("[{}]", quoted_list(all)));
         problems.push(inventory.problem(CODE, "ingress.hostnames", message).warning().help(help));
     }
     problems

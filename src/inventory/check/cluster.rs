@@ -1,5 +1,6 @@
 //! Rules for the inventory as a whole: its schema version, and that it has nodes.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 
@@ -21,6 +22,10 @@ pub(crate) fn schema_version(inventory: &Inventory) -> Vec<Problem> {
         return Vec::new();
     }
     let message = format!("`cluster.schema` is {schema}; this version of hacluster supports schema {SCHEMA}");
-    let help = if schema > SCHEMA { "use a newer hacluster" } else { "write schema = 1, or remove the line" };
+    let help = if schema > SCHEMA {
+        "use a newer hacluster".into()
+    } else {
+        Hint::set("write", "schema", "1").then(", or remove the line")
+    };
     vec![inventory.problem("HAC-E016", "cluster.schema", message).help(help)]
 }

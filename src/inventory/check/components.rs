@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::component::is_enabled;
@@ -25,8 +26,8 @@ pub(crate) fn unknown_tags(inventory: &Inventory) -> Vec<Problem> {
         let problem =
             inventory.problem("HAC-E043", &path, format!("\"{entry}\" is not a tag or role of any node"));
         problem.help(match nearest(tag, known.iter().copied()) {
-            Some(near) => format!("did you mean \"@{near}\"?"),
-            None => format!("write tags = [\"{tag}\"] in each [[node]] that the tag should select"),
+            Some(near) => Hint::replace("did you mean", format!("\"@{near}\"")).then("?"),
+            None => format!("write tags = [\"{tag}\"] in each [[node]] that the tag should select").into(),
         })
     };
     unknown.map(problem).collect()

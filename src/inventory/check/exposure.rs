@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use super::access::anyone;
 use super::ports::format_nodes;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::overlay::Overlay;
 use crate::inventory::value::address::is_public;
@@ -57,13 +58,13 @@ fn missing_firewall(inventory: &Inventory, nodes: &[PublicNode<'_>]) -> Option<P
     let message =
         format!("{} is a public address, but the firewall is off on {}", first.address, format_nodes(&names));
     let fix = if inventory.firewall.enabled.on() {
-        "remove \"-firewall\" from `roles`"
+        Hint::from("remove \"-firewall\" from `roles`")
     } else if inventory.is_written("firewall") {
-        "write enabled = true in [firewall]"
+        Hint::set("write", "enabled", "true").in_table("firewall")
     } else {
-        "add [firewall] with admin_from = []"
+        "add [firewall] with admin_from = []".into()
     };
-    let help = format!("{fix}; `hacluster explain ports` lists the exposed services");
+    let help = fix.then("; `hacluster explain ports` lists the exposed services");
     Some(inventory.problem("HAC-W490", &first.path, message).warning().help(help))
 }
 
@@ -97,6 +98,8 @@ pub(crate) fn shared_subnet(inventory: &Inventory) -> Vec<Problem> {
     };
     let message =
         format!("the firewall treats every machine in the public network {} as the LAN", lan.subnet);
-    let help = "write lan = \"nodes\" in [firewall], or lan = \"subnet\" if the whole network is yours";
+    let help = Hint::set("write", "lan", "\"nodes\"")
+        .in_table("firewall")
+        .then(", or lan = \"subnet\" if the whole network is yours");
     vec![inventory.problem("HAC-W492", &format!("{}.subnet", lan.path), message).warning().help(help)]
 }

@@ -1,5 +1,6 @@
 //! Rules for `[[secrets.external]]`.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::{ExternalSecret, Inventory, SecretName};
 use crate::secrets::{BUILTIN_SECRETS, CA_SECRET_NAME};
@@ -38,12 +39,16 @@ pub(crate) fn sources(inventory: &Inventory) -> Vec<Problem> {
         let is_set = |key: &str| inventory.is_written(&format!("{path}.{key}"));
         let sources: Vec<_> = ["env", "command", "vault"].into_iter().filter(|key| is_set(key)).collect();
         let (key, fault, help) = match (sources.len(), is_set("vault"), is_set("field")) {
-            (0, ..) => ("name", "has no source", "add `env`, `command` or `vault`"),
-            (2.., ..) => (sources[1], "has several sources", "keep only one of `env`, `command` and `vault`"),
-            (_, true, false) => ("vault", "has no `field`", "add a line such as field = \"value\""),
-            (_, false, true) => ("field", "has a `field`, which applies only to `vault`", "remove the line"),
+            (0, ..) => ("name", "has no source", "add `env`, `command` or `vault`".into()),
+            (2.., ..) => {
+                (sources[1], "has several sources", "keep only one of `env`, `command` and `vault`".into())
+            }
+            (_, true, false) => ("vault", "has no `field`", "add a line such as field = \"value\"".into()),
+            (_, false, true) => {
+                ("field", "has a `field`, which applies only to `vault`", Hint::remove_line())
+            }
             _ if is_set("command") && secret.command.is_empty() => {
-                ("command", "has an empty `command`", "list the program and its arguments")
+                ("command", "has an empty `command`", "list the program and its arguments".into())
             }
             _ => return None,
         };

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use crate::base::hint::{Edit, Hint};
 use crate::base::problem::MAX_PROBLEMS;
 use crate::inventory::Inventory;
 
@@ -80,13 +81,16 @@ impl<'i> FreeAddresses<'i> {
 
     /// Returns a hint with the first free address from `near` on, wrapping around within the subnet. After
     /// `MAX_PROBLEMS` suggestions the hint is generic, because further problems are not shown.
-    pub(crate) fn hint(&self, key: &str, near: Ipv4Addr) -> String {
+    pub(crate) fn hint(&self, key: &str, near: Ipv4Addr) -> Hint {
         if self.offered.borrow().len() >= MAX_PROBLEMS {
-            return "choose an unused address".to_owned();
+            return "choose an unused address".into();
         }
         match self.offer(key, near) {
-            Some(free) => format!("the next free address is {free}"),
-            None => format!("{} has no free address left", self.inventory.lan_meant(near).subnet),
+            Some(free) => Hint {
+                text: format!("the next free address is {free}"),
+                edit: Some(Edit::Replace(format!("\"{free}\""))),
+            },
+            None => format!("{} has no free address left", self.inventory.lan_meant(near).subnet).into(),
         }
     }
 

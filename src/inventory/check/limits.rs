@@ -1,5 +1,6 @@
 //! Rules for the concurrency limits in `[limits]`.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 
@@ -11,7 +12,7 @@ pub(crate) fn zero_limits(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("`{path}` is 0, so the steps that it limits would never start");
         inventory
             .problem("HAC-E057", &path, message)
-            .help("write 1 for one node at a time, or remove the line")
+            .help(Hint::replace("write", "1").then(" for one node at a time, or remove the line"))
     };
     zero.map(problem).collect()
 }

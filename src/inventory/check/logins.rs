@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::access::{is_admitted, quoted_list, source_per_table};
 use super::connections::NetworkPath;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::connection::{Account, Connection};
 use crate::inventory::product::connections;
@@ -40,7 +41,7 @@ pub(crate) fn refused(inventory: &Inventory) -> Vec<Problem> {
 }
 
 impl Client<'_> {
-    fn warning(&self, path: &str, reason: &str, help: String) -> Problem {
+    fn warning(&self, path: &str, reason: &str, help: impl Into<Hint>) -> Problem {
         let Account { user, database, key, .. } = self.account;
         let message =
             format!("{} cannot log in to \"{database}\" as \"{user}\", because {reason}", self.name);
@@ -73,7 +74,7 @@ impl Client<'_> {
                 "the database's `connection_limit` is 0",
             )
         };
-        Some(self.warning(&path, reason, "remove the line".to_owned()))
+        Some(self.warning(&path, reason, Hint::remove_line()))
     }
 
     /// Applies the rules to each source as PostgreSQL does: the first matching rule decides.

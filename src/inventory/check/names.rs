@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 
@@ -53,7 +54,7 @@ pub(crate) fn reserved(inventory: &Inventory) -> Vec<Problem> {
         let why = reason(&name)?;
         let problem =
             inventory.problem("HAC-E033", &path, format!("\"{name}\" cannot be a node name: {why}"));
-        Some(problem.help(format!("write for example \"{name}-1\"")))
+        Some(problem.help(Hint::replace("write for example", format!("\"{name}-1\""))))
     };
     names(inventory).into_iter().filter_map(problem).collect()
 }

@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::host::hosts;
 use crate::inventory::product::destinations;
@@ -105,7 +106,9 @@ pub(crate) fn hidden_addresses(inventory: &Inventory) -> Vec<Problem> {
         let (table, key) = path.split_once('.')?;
         let message = format!("{name} {network} contains {}, {}", hidden.address, hidden.description);
         let caveat = if table == "k3s" { " before the first `apply`" } else { "" };
-        let help = format!("write {key} = \"{}\" in [{table}]{caveat}", free_network(inventory, path));
+        let help = Hint::set("write", key, format!("\"{}\"", free_network(inventory, path)))
+            .in_table(table)
+            .then(caveat);
         let problem = inventory.problem("HAC-W412", path, message).warning().help(help);
         Some(
             problem

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::access::quoted_list;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::component::is_enabled;
 use crate::inventory::ports::{Port, ports};
@@ -53,7 +54,7 @@ fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> O
     let fixed = if kept.settable { "" } else { " (fixed port)" };
     let help = if blamed.settable {
         let key = path.rsplit('.').next().unwrap_or(path);
-        format!("write {key} = {}", suggest_port(inventory, *number, path))
+        Hint::set("write", key, suggest_port(inventory, *number, path))
     } else {
         separation_hint(inventory, &blamed, &kept)
     };
@@ -65,7 +66,7 @@ fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> O
 }
 
 /// Returns the hint for two fixed ports, whose services can only run on different nodes.
-fn separation_hint(inventory: &Inventory, blamed: &Port, kept: &Port) -> String {
+fn separation_hint(inventory: &Inventory, blamed: &Port, kept: &Port) -> Hint {
     let hosts = inventory.hosts();
     let count = hosts.iter().filter(|host| host.has(blamed.on)).count();
     let free = hosts.iter().filter(|host| host.has("base") && !host.has(kept.on));
@@ -75,8 +76,11 @@ fn separation_hint(inventory: &Inventory, blamed: &Port, kept: &Port) -> String 
             "run {} and {} on different nodes, because neither port can be changed",
             blamed.service, kept.service
         )
+        .into()
     } else {
-        format!("write hosts = [{free}] in [{}], because neither port can be changed", blamed.on)
+        Hint::set("write", "hosts", format!("[{free}]"))
+            .in_table(blamed.on)
+            .then(", because neither port can be changed")
     }
 }
 
@@ -100,7 +104,9 @@ pub(crate) fn captured_by_k3s(inventory: &Inventory) -> Vec<Problem> {
             "the Traefik of K3s takes the traffic to port {} ({}) on {}",
             port.number, port.service, host.name
         );
-        let help = format!("write disable = [{}] in [k3s]", quoted_list(disabled().chain(["servicelb"])));
+        let help =
+            Hint::set("write", "disable", format!("[{}]", quoted_list(disabled().chain(["servicelb"]))))
+                .in_table("k3s");
         let problem = inventory.problem("HAC-W414", "k3s.disable", message).warning().help(help);
         Some(problem.also(inventory.span(&port.path), port.service))
     });
@@ -133,7 +139,7 @@ pub(crate) fn in_node_port_range(inventory: &Inventory) -> Vec<Problem> {
         let hosts = format_nodes(&hosts);
         let message = format!("port {number} ({service}) on {hosts} is in the Kubernetes NodePort range");
         let (key, free) = (path.rsplit('.').next().unwrap_or(&path), suggest_port(inventory, number, &path));
-        inventory.problem("HAC-E049", &path, message).help(format!("write {key} = {free}"))
+        inventory.problem("HAC-E049", &path, message).help(Hint::set("write", key, free))
     };
     taken.into_iter().map(problem).collect()
 }
@@ -186,7 +192,7 @@ pub(crate) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
             row.service
         );
         let key = path.rsplit('.').next().unwrap_or(path);
-        Some(inventory.problem("HAC-E066", path, message).help(format!("write {key} = {default}")))
+        Some(inventory.problem("HAC-E066", path, message).help(Hint::set("write", key, default)))
     };
     rows.filter_map(problem).collect()
 }

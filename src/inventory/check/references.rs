@@ -1,6 +1,7 @@
 //! Checks references to nodes and roles, and the dependencies between roles and between components.
 
 use super::components;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::component::{component_of, is_enabled};
 use crate::inventory::suggest::nearest;
@@ -35,19 +36,19 @@ pub(crate) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
     unknown.map(problem).collect()
 }
 
-fn unknown_node_hint(hosts: &[Host], path: &str, name: &str) -> String {
+fn unknown_node_hint(hosts: &[Host], path: &str, name: &str) -> Hint {
     let known = || hosts.iter().map(|host| host.name.as_str());
     let is_list = path.contains(".hosts[");
     if name == "all" && is_list {
-        return format!("write hosts = {:?}", known().collect::<Vec<_>>());
+        return Hint::set("write", "hosts", format!("{:?}", known().collect::<Vec<_>>()));
     }
     let selector = format!("@{name}");
     if is_list && !path.starts_with("firewall.") && hosts.iter().any(|host| host.is_selected_by(&selector)) {
-        return format!("write {selector:?} for the nodes with this role or tag");
+        return Hint::replace("write", format!("{selector:?}")).then(" for the nodes with this role or tag");
     }
     nearest(name, known()).map_or_else(
-        || format!("nodes in the inventory: {}", known().take(8).collect::<Vec<_>>().join(", ")),
-        |near| format!("did you mean \"{near}\"?"),
+        || format!("nodes in the inventory: {}", known().take(8).collect::<Vec<_>>().join(", ")).into(),
+        |near| Hint::replace("did you mean", format!("\"{near}\"")).then("?"),
     )
 }
 
@@ -64,21 +65,20 @@ const ROLE_SYNONYMS: &[(&[&str], &str)] = &[
     (&["prometheus"], "monitoring"),
 ];
 
-fn unknown_role_hint(inventory: &Inventory, change: &str) -> String {
+fn unknown_role_hint(inventory: &Inventory, change: &str) -> Hint {
     let (sign, role) = change.strip_prefix('-').map_or(("", change), |role| ("-", role));
     let all = || inventory.catalog.roles();
     let mut synonyms = ROLE_SYNONYMS.iter().filter(|(words, _)| words.contains(&role)).map(|(_, role)| *role);
     let is_foreign = synonyms.clone().next().is_some();
     let misspelled = || nearest(role, all()).filter(|_| !is_foreign);
     match synonyms.find(|role| is_enabled(inventory, role)).or_else(misspelled) {
-        Some(near) => format!("did you mean \"{sign}{near}\"?"),
+        Some(near) => Hint::replace("did you mean", format!("\"{sign}{near}\"")).then("?"),
         None if ["primary", "master", "leader", "replica", "standby"].contains(&role) => {
-            "remove the role: Patroni elects the primary, and prefers the highest `failover_priority`"
-                .to_owned()
+            "remove the role: Patroni elects the primary, and prefers the highest `failover_priority`".into()
         }
         None => {
             let roles = all().collect::<Vec<_>>().join(", ");
-            format!("move a name of your own to `tags`; available roles: {roles}")
+            format!("move a name of your own to `tags`; available roles: {roles}").into()
         }
     }
 }
@@ -156,7 +156,8 @@ pub(crate) fn missing_components(inventory: &Inventory) -> Vec<Problem> {
         if inventory.is_written(&switch) {
             let message = format!("`{switch}` is false, but [{dependent}] requires it: {reason}");
             let problem = inventory.problem("HAC-E046", &switch, message);
-            return problem.help(format!("remove the line, or write enabled = false in [{dependent}] too"));
+            return problem
+                .help(Hint::remove_line().then(format!(", or write enabled = false in [{dependent}] too")));
         }
         inventory
             .problem("HAC-E046", dependent, message)

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 
@@ -51,7 +52,8 @@ pub(crate) fn candidates_outside_vip_lan(inventory: &Inventory) -> Vec<Problem> 
         let problem = inventory.problem("HAC-E052", &host.path, message);
         let problem = problem.also(inventory.span("vip.database"), "the database VIP");
         problem.help(
-            "write failover_priority = 0 to keep the node as a replica, or use [haproxy] instead of a VIP",
+            Hint::set("write", "failover_priority", "0")
+                .then(" to keep the node as a replica, or use [haproxy] instead of a VIP"),
         )
     };
     elsewhere.map(problem).collect()

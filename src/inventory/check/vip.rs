@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::overlay::Overlay;
@@ -21,7 +22,7 @@ pub(crate) fn missing_database_vip(inventory: &Inventory, free: &FreeAddresses<'
     let near = Ipv4Addr::from(u32::from(inventory.network.subnet.network()).saturating_add(200));
     let help = match Overlay::of(inventory) {
         Some(_) => "add [haproxy] instead, because an overlay network cannot have a VIP".to_owned(),
-        None => format!("add database = \"...\" to [vip]; {}", free.hint("vip.database", near)),
+        None => format!("add database = \"...\" to [vip]; {}", free.hint("vip.database", near).text),
     };
     vec![inventory.problem("HAC-E014", path, message).help(help)]
 }
@@ -77,7 +78,7 @@ pub(crate) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) ->
             continue;
         };
         let problem = inventory.problem("HAC-E022", path, format!("VIP {vip} is {reason}"));
-        let key = if reason.starts_with("the gateway") { "gateway" } else { "subnet" };
+        let key = if Some(vip) == lan.gateway { "gateway" } else { "subnet" };
         let other = inventory.span(&format!("{}.{key}", lan.path));
         problems.push(problem.also(other, "declared here").help(free.hint(path, vip)));
     }
@@ -114,7 +115,9 @@ pub(crate) fn router_id(inventory: &Inventory) -> Vec<Problem> {
         }
         None => return Vec::new(),
     };
-    let help = "write virtual_router_id = 51 in [vip], or any id that no other VRRP router on this LAN uses";
+    let help = Hint::set("write", "virtual_router_id", "51")
+        .in_table("vip")
+        .then(", or any id that no other VRRP router on this LAN uses");
     vec![inventory.problem("HAC-E045", "vip.virtual_router_id", message).help(help)]
 }
 

@@ -12,6 +12,7 @@ mod aliases;
 pub(crate) mod constraints;
 mod form;
 mod port;
+mod help_edit;
 mod raw;
 mod read;
 mod setting;

@@ -7,6 +7,7 @@ use serde::de::IgnoredAny;
 use toml::Spanned;
 
 use super::constraints::Runtime;
+use crate::base::hint::Edit;
 
 pub(super) type Text = Spanned<String>;
 
@@ -101,6 +102,7 @@ pub(super) struct RawValidation {
     pub(super) when: Text,
     pub(super) message: String,
     pub(super) help: String,
+    pub(super) fix: Option<Edit>,
     /// An expression for the values that the hint offers.
     pub(super) suggest: Option<Text>,
     pub(super) at: Option<Text>,

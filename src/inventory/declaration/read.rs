@@ -8,10 +8,12 @@ use serde::de::IntoDeserializer;
 use toml::de::DeTable;
 use toml::{Spanned, Value};
 
+use super::help_edit::read_edit;
 use super::raw::{Body, Head, Header, RawValidation};
 use super::setting::{HOSTS, Setting};
 use super::validation::Validation;
 use super::{Declaration, Placement};
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::base::span::Source;
 use crate::inventory::alias::{Aliases, upgrade_playbook};
@@ -259,11 +261,12 @@ impl DeclarationParser<'_> {
         let suggest = raw.suggest.as_ref().and_then(|text| self.expression(text, "suggest", example));
         self.check_code(raw.code.as_ref(), raw.warning);
         let at = raw.at.map_or_else(|| HOSTS.to_owned(), Spanned::into_inner);
+        let edit = raw.fix.or_else(|| read_edit(&raw.help).filter(|_| !self.source.is_built_in));
         Some(Validation {
             when,
             location: raw.when.span(),
             message: raw.message,
-            help: raw.help,
+            help: Hint { text: raw.help, edit },
             suggest,
             at,
             warning: raw.warning.then(|| raw.code.map_or("HAC-W098", |code| leak(code.get_ref()))),

@@ -7,6 +7,7 @@ use super::constraints::Constraints;
 use super::form::{
     Form, GENERATED_SECRET, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, SECRET_REFERENCE, VARIABLE_VALUE, form,
 };
+use crate::base::hint::Hint;
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
 use crate::inventory::value::characters::quoted;
@@ -110,7 +111,7 @@ impl Setting {
         table: &Json,
         tables: &[&Json],
         settings: &[Self],
-    ) -> Option<(String, String)> {
+    ) -> Option<(String, Hint)> {
         let is_set =
             |value: &Json| ![json!(null), json!(false), json!(""), json!([]), json!({})].contains(value);
         let name = self.key.name;
@@ -118,16 +119,19 @@ impl Setting {
         if let Some(message) = self.constraints.range_error(value, self.kind) {
             let example = self.default.as_u64().or(self.constraints.min).or(self.constraints.max)?;
             let alternative = if self.key.required { "" } else { ", or remove the line" };
-            return Some((message, format!("set {name} = {example}{alternative}")));
+            return Some((message, Hint::set("set", name, example).then(alternative)));
         }
         if self.constraints.is_unique && tables.iter().filter(|other| other[name] == *value).count() > 1 {
-            return Some((format!("two tables have this {name}"), format!("change `{name}` in one of them")));
+            return Some((
+                format!("two tables have this {name}"),
+                format!("change `{name}` in one of them").into(),
+            ));
         }
         let missing = self.constraints.requires.filter(|other| !is_set(&table[other]))?;
         let expected = settings.iter().find(|other| other.key.name == missing)?.key.expects;
         Some((
             format!("`{name}` needs `{missing}`"),
-            format!("remove `{name}`, or set `{missing}` to {expected}"),
+            format!("remove `{name}`, or set `{missing}` to {expected}").into(),
         ))
     }
 

@@ -6,6 +6,7 @@ use super::reshape::reshape;
 use super::rules::{self, Rule, normalize};
 use super::toml_value::{parse, plain_text, to_toml, toml_key};
 use super::translation::{Quality, Translation};
+use crate::base::printed_command::HACLUSTER;
 use crate::inventory::example;
 use crate::inventory::key::Key;
 use crate::inventory::product::native_settings::{self, NativeSetting};
@@ -251,7 +252,7 @@ impl Translator<'_> {
             return Some(line);
         }
         let note = match value.trim_matches('"').strip_prefix("secret://") {
-            Some(name) => format!("store the value with `hacluster secrets set {name}`"),
+            Some(name) => format!("store the value with `{HACLUSTER} secrets set {name}`"),
             None => format!("`{}` expects {}", key.name, key.expects),
         };
         Some(line.described(key.summary()).at_best(Quality::Example).with_note(note))

@@ -38,7 +38,8 @@ fn encoding_problem(name: &str, bytes: &[u8]) -> Option<Problem> {
     if let Some((bits, order)) =
         detect_utf32(bytes).map(|order| (32, order)).or(detect_utf16(bytes).map(|order| (16, order)))
     {
-        let message = format!("{name} is encoded as UTF-{bits} ({order} endian), but TOML requires UTF-8");
+        let message =
+            format!("{name} is encoded as UTF-{bits} ({order} endian), but hacluster requires UTF-8");
         let ending = if order == "little" { "le" } else { "be" };
         return Some(
             problem(message).help(format!("convert the file: iconv -f utf-{bits}{ending} -t utf-8")),

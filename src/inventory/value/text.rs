@@ -23,6 +23,7 @@ use super::time_zone::time_zone;
 use super::url::{http_url, origin, probe_path, url, url_path};
 use super::versions::{k3s, release, release_with_v, release_without_v};
 use super::{Value, read_text};
+use crate::base::printed_command::HACLUSTER;
 use crate::inventory::reader::{Node, Reader};
 
 /// The result of a rule: nothing if the rule only checks a string, or the spelling to which it converts it.
@@ -238,7 +239,7 @@ fn secret_name(text: &str) -> Result<(), InvalidValue> {
             "HAC-E060",
             "contains a literal value; secrets do not belong in the inventory",
         )
-        .help("write \"secret://name\"; store the value with `hacluster secrets set name`"));
+        .help(format!("write \"secret://name\"; store the value with `{HACLUSTER} secrets set name`")));
     };
     only(name, |c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_./".contains(c), "a-z, 0-9 and - _ . /")
 }

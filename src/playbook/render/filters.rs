@@ -7,6 +7,7 @@ use minijinja::value::{Kwargs, Value};
 use minijinja::{Environment, Error, ErrorKind};
 
 use crate::base::escape::{FILTERS, json_for_yaml, slug};
+use crate::base::printed_command::HACLUSTER;
 use crate::playbook::resource::sha256;
 use crate::secrets::Secrets;
 use crate::secrets::bcrypt::reproducible_hash;
@@ -28,7 +29,7 @@ impl Unwritable {
         match within.max_by_key(|(_, secret)| secret.expose().len()) {
             Some((name, _)) => Self {
                 message: format!("the secret {name} {reason}"),
-                hint: format!("set another value with `hacluster secrets set {name}`"),
+                hint: format!("set another value with `{HACLUSTER} secrets set {name}`"),
             },
             None => Self { message: format!("the value {reason}"), hint: "change the value".to_owned() },
         }

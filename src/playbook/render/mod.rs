@@ -30,6 +30,7 @@ use filters::Unwritable;
 use former_defaults::with_former_defaults;
 use templates::Templates;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{Problem, Problems};
 use crate::base::registry::Registry;
 use crate::base::span::{Source, SourceLocation};
@@ -296,8 +297,8 @@ fn template_problem(error: &Error, source: &Arc<Source>, offset: usize) -> Probl
     });
     let span = span.start + offset..span.end + offset;
     Problem::error(source, "HAC-E080", span, error_message(error))
-        .help("check the syntax and variable names, and put text that is not Jinja between {% raw %} and {% endraw %}; \
-               test a single template with `hacluster render`")
+        .help(format!("check the syntax and variable names, and put text that is not Jinja between {{% raw %}} and {{% endraw %}}; \
+               test a single template with `{HACLUSTER} render`"))
 }
 
 fn playbook_problem(error: &Error, at: &SourceLocation) -> Problem {

@@ -15,22 +15,6 @@ pub fn is_sensitive_field(name: &str) -> bool {
     matches!(name, "content" | "password")
 }
 
-/// Formats the field value for a pending restart or reload, with the reason if it is known.
-pub(crate) fn format_pending_action(action: &str, why: Option<&str>) -> String {
-    why.map_or_else(|| format!("owes a {action}"), |why| format!("owes a {action}: {why}"))
-}
-
-/// Returns the action, `restart` or `reload`, from a value that `format_pending_action` produced.
-pub fn parse_pending_action(value: &str) -> Option<&str> {
-    let pending = value.strip_prefix("owes a ")?;
-    Some(pending.split_once(':').map_or(pending, |(action, _)| action))
-}
-
-/// Returns the reason from a value that `format_pending_action` produced, if it has one.
-pub fn parse_pending_reason(value: &str) -> Option<&str> {
-    value.strip_prefix("owes a ")?.split_once(": ").map(|(_, why)| why)
-}
-
 /// Builds fields from pairs of a name and a value.
 pub(crate) fn fields<const N: usize>(pairs: [(&str, &str); N]) -> Fields {
     pairs.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect()

@@ -13,6 +13,7 @@ use super::{
     BundleFile, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind,
     Script, provenance,
 };
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 
@@ -208,7 +209,7 @@ impl Download {
         if let Some(file) =
             self.unpinned_files().find(|file| file.arch.is_empty() || file.arch == host.identity.arch)
         {
-            return format!("{} is not pinned: run `hacluster pin`", file.url);
+            return format!("{} is not pinned: run `{HACLUSTER} pin`", file.url);
         }
         let describe = |file: &PinnedFile| format!("{} {}", file.version, file.arch).trim().to_owned();
         format!(

@@ -32,6 +32,7 @@ mod live;
 mod resource_kind;
 mod package;
 pub mod paths;
+mod pending_action;
 mod provenance;
 mod resolve;
 pub(crate) mod removable;
@@ -51,10 +52,7 @@ pub use apt_repository::AptRepository;
 pub use assert::Assert;
 pub use block::Block;
 pub use certificate::Certificate;
-pub use change::{
-    ActualState, Change, DiffPart, FieldChange, Fields, is_sensitive_field, parse_pending_action,
-    parse_pending_reason,
-};
+pub use change::{ActualState, Change, DiffPart, FieldChange, Fields, is_sensitive_field};
 pub use cluster_files::ClusterFiles;
 pub use command::Command;
 pub use component_kind::ComponentKind;
@@ -68,6 +66,7 @@ pub use link::Link;
 pub use live::{LiveQuery, LiveQueryFormat, describe_differences};
 pub use orphan::{Orphan, OrphanAction};
 pub use package::Package;
+pub use pending_action::{PendingAction, RestartReason, ServiceAction};
 pub use removable::{Removable, RemovalPolicy, RemovalStage};
 pub use resolve::{ResolveError, Resolver};
 pub use resource_kind::{BundleFile, Prerequisite, ResourceKind};

@@ -1,32 +1,24 @@
 //! Detects that a server needs a restart because its packages were updated after it started.
 
+use super::pending_action::RestartReason;
 use crate::facts::{Fact, Facts, PackageFact};
 
-/// The text between the package name and its version in a restart reason.
-const UPDATED_TO: &str = " was updated to ";
-
-/// Returns a message naming the first of `packages` that was unpacked after the server started.
+/// Returns the first of `packages` that was unpacked after the server started.
 ///
 /// Times are compared in whole seconds, because a maintainer script may restart the server within
 /// the second in which the package is unpacked.
-pub(crate) fn update_restart_reason(
-    packages: &[String],
+pub(crate) fn update_restart_reason<'a>(
+    packages: &'a [String],
     started: Option<u64>,
-    host: &Facts,
-) -> Option<String> {
+    host: &'a Facts,
+) -> Option<RestartReason<'a>> {
     let started = started?.max(host.identity.booted_at);
     let is_newer = |name: &&String| {
         host.packages.get(*name).and_then(Fact::present).is_some_and(|p| is_unpacked_after(p, started, host))
     };
     let name = packages.iter().find(is_newer)?;
     let version = &host.packages.get(name)?.present()?.version;
-    Some(format!("{name}{UPDATED_TO}{version} after it started"))
-}
-
-/// Returns the package named in a reason from `update_restart_reason`, or `None` for any other
-/// restart reason.
-pub(crate) fn parse_updated_package(reason: &str) -> Option<&str> {
-    reason.split_once(UPDATED_TO).map(|(name, _)| name).filter(|name| !name.contains(' '))
+    Some(RestartReason::PackageUpdate { package: name, version })
 }
 
 /// Returns whether the package was unpacked after `started`. A timestamp in the future comes from a

@@ -3,11 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{
-    self, ActualState, Change, FieldChange, Fields, fields, format_pending_action, parse_pending_action,
-};
+use super::change::{self, ActualState, Change, Fields, fields};
 use super::package_update::update_restart_reason;
-use super::unit_change::{CONFIGURATION, UnitChange};
+use super::pending_action::{CONFIGURATION, PendingAction, RestartReason, ServiceAction};
+use super::unit_change::UnitChange;
 use super::unit_state::{OnChange, UnitState};
 use super::{LiveQuery, Prerequisite, ResolveError, Resolver, ResourceKind, Script};
 use crate::base::shared::Shared;
@@ -144,15 +143,14 @@ impl Unit {
         unit: &UnitFact,
         host: &Facts,
         live: &Fields,
-        update_reason: Option<&str>,
+        update_reason: Option<RestartReason<'_>>,
     ) -> String {
         match host.pending_restarts.get(&self.full_name()) {
-            _ if update_reason.is_some() => format_pending_action("restart", update_reason),
-            Some(action) => format_pending_action(action, None),
-            None if *live != self.desired_live_fields() => self
-                .on_change
-                .action_name()
-                .map_or_else(String::new, |pending| format_pending_action(pending, None)),
+            _ if update_reason.is_some() => ServiceAction::Restart.to_field(update_reason),
+            Some(action) => ServiceAction::from_marker(action).to_field(None),
+            None if *live != self.desired_live_fields() => {
+                self.on_change.action().map_or_else(String::new, |action| action.to_field(None))
+            }
             None if unit.need_reload => "unit file changed on disk".to_owned(),
             None => "current".to_owned(),
         }
@@ -219,7 +217,7 @@ impl ResourceKind for Unit {
         };
         let (live, unknown) =
             live.map_or_else(|why| (self.desired_live_fields(), Some(why)), |live| (live, None));
-        let configuration = self.describe_configuration(unit, host, &live, update_reason.as_deref());
+        let configuration = self.describe_configuration(unit, host, &live, update_reason);
         let mut have = fields([
             ("masked", yes_no(unit.load == "masked")),
             ("enabled", yes_no(enabled)),
@@ -271,10 +269,8 @@ impl ResourceKind for Unit {
     }
 
     fn is_disrupted_by(&self, change: &Change) -> bool {
-        let restarts = |f: &FieldChange| {
-            f.name == Self::CONFIGURATION && parse_pending_action(&f.from) == Some("restart")
-        };
-        change.new_value("state") == Some("inactive") || change.fields().iter().any(restarts)
+        let restarts = PendingAction::among(change.fields()).is_some_and(PendingAction::is_restart);
+        change.new_value("state") == Some("inactive") || restarts
     }
 
     fn templates(&self) -> Vec<&str> {

@@ -1,12 +1,10 @@
 //! Builds the commands that apply a change to a systemd unit.
 
 use super::Script;
-use super::change::{Change, parse_pending_action};
+use super::change::Change;
+use super::pending_action::{PendingAction, ServiceAction};
 use super::unit_state::UnitState;
 use crate::base::shell::quote;
-
-/// The name of the field that shows whether the unit runs with the configuration on disk.
-pub(super) const CONFIGURATION: &str = "configuration";
 
 /// A change to a unit that is not being masked or removed.
 pub(super) struct UnitChange<'a> {
@@ -55,14 +53,16 @@ impl UnitChange<'_> {
         match (
             self.change.new_value("state"),
             self.state,
-            self.old_value(CONFIGURATION).and_then(parse_pending_action),
+            PendingAction::among(self.change.fields()).map(|pending| pending.action),
         ) {
             (Some("active"), _, None) => Some("start"),
             // A unit that is still starting has already read its old configuration, so it needs a
             // restart.
-            (Some("active"), ..) | (None, Some(UnitState::Started), Some("restart")) => Some("restart"),
+            (Some("active"), ..) | (None, Some(UnitState::Started), Some(ServiceAction::Restart)) => {
+                Some("restart")
+            }
             (Some(_), ..) => Some("stop"),
-            (None, Some(UnitState::Started), Some("reload")) => Some("reload"),
+            (None, Some(UnitState::Started), Some(ServiceAction::Reload)) => Some("reload"),
             _ => None,
         }
     }

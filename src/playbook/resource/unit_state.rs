@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::pending_action::ServiceAction;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UnitState {
@@ -19,10 +21,10 @@ pub enum OnChange {
 }
 
 impl OnChange {
-    pub fn action_name(self) -> Option<&'static str> {
+    pub fn action(self) -> Option<ServiceAction> {
         match self {
-            Self::Restart => Some("restart"),
-            Self::Reload => Some("reload"),
+            Self::Restart => Some(ServiceAction::Restart),
+            Self::Reload => Some(ServiceAction::Reload),
             Self::None => None,
         }
     }

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 
 use super::text::pluralize;
 use super::ui::OutputStyle;
+use crate::base::printed_command::{HACLUSTER, static_message};
 
 /// The time that a frozen leader may take, after it resumes, to notice the new leader. A split
 /// brain of this length or longer fails the drill.
@@ -57,7 +58,7 @@ impl DrillAlert {
         match self {
             Self::Sent { name, seconds } => format!("Alert: {name} was delivered within {seconds:.0} s."),
             Self::Missing { seconds } => {
-                format!("No alert was delivered within {seconds:.0} s. Check `hacluster alerts test`.")
+                format!("No alert was delivered within {seconds:.0} s. Check `{HACLUSTER} alerts test`.")
             }
         }
     }
@@ -164,7 +165,8 @@ impl DrillReport {
         let split_brain_seconds = self.timeline.split_brain_seconds();
         let split_brain = (split_brain_seconds >= 0.1)
             .then(|| format!("Split brain: two servers acted as primary for {split_brain_seconds:.1} s."));
-        let unhealthy = "Not all members have recovered. Run `hacluster status` for details.";
+        let unhealthy =
+            static_message!("Not all members have recovered. Run `{HACLUSTER} status` for details.");
         let proof = self.check.iter().map(|proof| proof.message.clone());
         proof
             .chain([gap, rows])

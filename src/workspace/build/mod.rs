@@ -11,6 +11,7 @@ use std::path::{Component, Path, PathBuf};
 
 use super::bundle_dir::BUNDLE_DIR;
 use super::lock_file::LOCK_FILE;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::base::replace::parent_dir;
 use crate::inventory::Inventory;
@@ -107,7 +108,7 @@ fn locate(
     let directory = fs::canonicalize(parent_dir(file).join(written)).ok().filter(|path| path.is_dir());
     let directory = directory.ok_or_else(|| {
         inventory.problem(CODE, &app.path_of("build"), format!("the directory {written} does not exist")).help(format!(
-            "name the directory of the Dockerfile, relative to the inventory; without the source, add `image` from `hacluster app releases {name}`"
+            "name the directory of the Dockerfile, relative to the inventory; without the source, add `image` from `{HACLUSTER} app releases {name}`"
         ))
     })?;
     let dockerfile = app.values["dockerfile"].as_str().unwrap_or("Dockerfile").trim_start_matches("./");

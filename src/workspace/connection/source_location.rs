@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::inputs::referenced_inventory_keys;
+use crate::base::printed_command::HACLUSTER;
 use crate::exec::RunSummary;
 use crate::inventory::Host;
 use crate::inventory::Inventory;
@@ -22,11 +23,15 @@ pub(crate) fn annotate_unreachable(workspace: &Workspace, hosts: &mut BTreeMap<S
             error.why = format!("{}\n{line}", error.why);
         }
         if error.kind == UnreachableKind::Silent && is_managed_nas_guest(&workspace.hosts, host) {
-            error.why.push_str("\nthis node runs on TrueNAS; run `hacluster apply` to create or start it");
+            error.why.push_str(&format!(
+                "\nthis node runs on TrueNAS; run `{HACLUSTER} apply` to create or start it"
+            ));
         }
         let is_container = Guest::all(&workspace.inventory).iter().any(|guest| *guest.node.name == **host);
         if is_container && matches!(error.kind, UnreachableKind::Silent | UnreachableKind::NoRoute) {
-            error.why.push_str("\nthis node is a container; `hacluster apply` creates or starts it");
+            error
+                .why
+                .push_str(&format!("\nthis node is a container; `{HACLUSTER} apply` creates or starts it"));
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::facts::Facts;
 use crate::inventory::Host;
@@ -47,7 +48,7 @@ fn has_address(facts: &Facts, host: &Host) -> bool {
 fn problem(inventory: &Inventory, host: &Host, finding: &str) -> Problem {
     let message = format!("the machine at {} should be {}, but {finding}", host.ssh_host, host.name);
     let help = format!(
-        "correct `ssh_host` or `address`; to list the machine's addresses, run `ip address` after `hacluster ssh {}`",
+        "correct `ssh_host` or `address`; to list the machine's addresses, run `ip address` after `{HACLUSTER} ssh {}`",
         host.name
     );
     inventory.problem("HAC-E194", &format!("{}.ssh_host", host.path), message).help(help)

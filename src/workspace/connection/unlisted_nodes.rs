@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::exec::probe_all;
 use crate::facts::Needs;
@@ -48,9 +49,9 @@ impl UnlistedNode {
 
     pub(crate) fn advice(&self) -> String {
         let removal = if self.is_running && !self.is_in_inventory {
-            format!("`hacluster node remove {}`", self.name)
+            format!("`{HACLUSTER} node remove {}`", self.name)
         } else {
-            "`hacluster apply`".to_owned()
+            format!("`{HACLUSTER} apply`")
         };
         format!("update the inventory, for example with `git pull`, or complete the removal with {removal}")
     }

@@ -19,6 +19,7 @@ use outcome::{Outcome, Recovery};
 use report::Report;
 use survey::{Sighting, Survey};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::pipeline::snapshot;
 use crate::cmd::runtime::block_on;
 use crate::exec::now;
@@ -150,8 +151,8 @@ fn unread_failure(name: &str, files: &[String]) -> Failure {
     let message =
         format!("cannot recover {name}: it is stored only in {}, which cannot be read", files.join(", "));
     Failure::new(Reason::Unreachable, message)
-        .hint("nothing was written; find out why the node cannot be read with `hacluster status`, and run this command again")
-        .hint("if the node is lost for good, `hacluster secrets recover --allow-missing` recovers the rest")
+        .hint(format!("nothing was written; find out why the node cannot be read with `{HACLUSTER} status`, and run this command again"))
+        .hint(format!("if the node is lost for good, `{HACLUSTER} secrets recover --allow-missing` recovers the rest"))
 }
 
 /// Refuses hosts that were never set up, or that belong to a different cluster.
@@ -168,7 +169,7 @@ fn check_cluster(workspace: &Workspace, observed: &ObservedState) -> Result<(), 
     if observed.ledger_heads().next().is_none() {
         let message = "cannot recover secrets: hacluster has not set up any reachable node";
         return Err(Failure::new(Reason::Secrets, message)
-            .hint("for a new cluster, `hacluster plan` creates the secrets"));
+            .hint(format!("for a new cluster, `{HACLUSTER} plan` creates the secrets")));
     }
     Ok(())
 }

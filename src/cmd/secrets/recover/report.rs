@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use serde_json::json;
 
 use super::outcome::{Outcome, Recovery};
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::plan::ObservedState;
 use crate::report::error::{Exit, Failure};
 use crate::report::table::format_table;
@@ -12,9 +13,13 @@ use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, CA_SECRET_NAME, CaRotationStage, Secrets};
 use crate::workspace::Workspace;
 
-const NEW_CA: &str = "\nThe CA key is never stored on a node, so a new CA replaces the old one in three runs of `hacluster apply`.\n\
+fn new_ca_note() -> &'static str {
+    static_message!(
+        "\nThe CA key is never stored on a node, so a new CA replaces the old one in three runs of `{HACLUSTER} apply`.\n\
     The cluster stays available. After the first run, give /etc/hacluster/pki/ca.crt from any node to every\n\
-    client that verifies server certificates. Those clients cannot connect after the second run without it.\n";
+    client that verifies server certificates. Those clients cannot connect after the second run without it.\n"
+    )
+}
 
 pub(super) struct Report<'a> {
     pub(super) workspace: &'a Workspace,
@@ -98,9 +103,11 @@ impl Report<'_> {
         }
         text.push_str(&(self.missing_advice() + &self.password_advice()));
         if self.has_new_ca() {
-            text.push_str(NEW_CA);
+            text.push_str(new_ca_note());
         }
-        text + "\nNext: back up the new file, then run `hacluster plan` and `hacluster apply`.\n"
+        text + &format!(
+            "\nNext: back up the new file, then run `{HACLUSTER} plan` and `{HACLUSTER} apply`.\n"
+        )
     }
 
     fn is_changed(&self) -> bool {
@@ -151,8 +158,8 @@ impl Report<'_> {
         }
         format!(
             "\nNot recovered: {}.\n\
-             Enter each value with `hacluster secrets set NAME`. If a value is lost for good,\n\
-             `hacluster secrets rotate NAME` creates a new one, which cannot decrypt existing backups or other data.\n",
+             Enter each value with `{HACLUSTER} secrets set NAME`. If a value is lost for good,\n\
+             `{HACLUSTER} secrets rotate NAME` creates a new one, which cannot decrypt existing backups or other data.\n",
             names.join(", ")
         )
     }
@@ -165,8 +172,8 @@ impl Report<'_> {
         }
         format!(
             "\nThe next `apply` changes these passwords, and logins with the old ones then fail: {}.\n\
-             To keep a password, copy it from a client's configuration into `hacluster secrets set NAME` first.\n\
-             Otherwise, give the clients the output of `hacluster secrets get NAME`.\n",
+             To keep a password, copy it from a client's configuration into `{HACLUSTER} secrets set NAME` first.\n\
+             Otherwise, give the clients the output of `{HACLUSTER} secrets get NAME`.\n",
             names.join(", ")
         )
     }

@@ -13,6 +13,7 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::Mutex;
 
 use super::engine::{Engine, StoredImage};
+use crate::base::printed_command::HACLUSTER;
 use crate::exec::{Delivery, Event, EventSink, upload_file};
 use crate::inventory::product::app::DockerApp;
 use crate::playbook::expand::Resource;
@@ -137,7 +138,7 @@ impl ImageDelivery {
             return Ok(copy);
         }
         let (context, _) = build.source.as_ref().ok().filter(|(_, current)| current == image).ok_or_else(|| {
-            format!("no reachable node has {image}; `hacluster app deploy {app}` builds the current source instead")
+            format!("no reachable node has {image}; `{HACLUSTER} app deploy {app}` builds the current source instead")
         })?;
         let engine = match &build.builder {
             Some(name) => node(

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::exec::probe_all;
 use crate::facts::{Facts, Needs};
@@ -140,7 +141,7 @@ async fn warning(
 ) -> Option<String> {
     let (name, image) = (app.name(), app.table.text("image"));
     let (tag, pinned) = image.split_once('@').map_or((image, None), |(tag, digest)| (tag, Some(digest)));
-    let deploy = format!("`hacluster app deploy {name}`");
+    let deploy = format!("`{HACLUSTER} app deploy {name}`");
     if pinned.is_none() && state.has_different_builds() {
         let fix = if app.is_built() { "The next change of the source".to_owned() } else { deploy };
         return Some(format!(

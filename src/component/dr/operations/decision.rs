@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::component::dr::facts::{MemberState, RegionState, Role};
 use crate::inventory::product::dr::{SLOT_PREFIX, slot_of_region};
 use crate::report::error::{Failure, Reason};
@@ -45,14 +46,14 @@ pub(crate) fn find_primary(regions: &[NamedState<'_>]) -> Result<Option<usize>, 
 
 fn split_brain(one: &str, other: &str) -> Failure {
     Failure::new(Reason::SplitBrain, format!("regions {one} and {other} both accept writes"))
-        .hint("run `hacluster dr demote` with the inventory of the former primary region")
+        .hint(format!("run `{HACLUSTER} dr demote` with the inventory of the former primary region"))
 }
 
 fn check_not_paused((name, state): NamedState<'_>) -> Result<(), Failure> {
     if state.is_paused() {
         return Err(refusal(
             &format!("Patroni is paused in region {name}"),
-            "run `hacluster maintenance off` with that region's inventory",
+            static_message!("run `{HACLUSTER} maintenance off` with that region's inventory"),
         ));
     }
     Ok(())
@@ -61,7 +62,7 @@ fn check_not_paused((name, state): NamedState<'_>) -> Result<(), Failure> {
 fn check_related((name, state): NamedState<'_>, others: &[NamedState<'_>]) -> Result<(), Failure> {
     others.iter().find(|(_, other)| state.is_unrelated_to(other)).map_or(Ok(()), |(other, _)| {
         let message = format!("regions {name} and {other} hold unrelated databases");
-        Err(refusal(&message, "a new standby region must start without data; `hacluster dr demote --reinit` replaces the data of an existing one"))
+        Err(refusal(&message, static_message!("a new standby region must start without data; `{HACLUSTER} dr demote --reinit` replaces the data of an existing one")))
     })
 }
 
@@ -78,7 +79,7 @@ pub(crate) fn plan_promotion(
     let Some(leader) = state.leader_state().filter(|_| state.role != Role::Unknown) else {
         return Err(refusal(
             &format!("region {name} has no reachable standby leader"),
-            "check the region with `hacluster status`",
+            static_message!("check the region with `{HACLUSTER} status`"),
         ));
     };
     check_not_paused(target)?;
@@ -87,7 +88,7 @@ pub(crate) fn plan_promotion(
             format!("region {name} is delayed, and a promotion would replay all commits that it holds back");
         return Err(refusal(
             &message,
-            "if you intend that, remove `delay` from [dr] and run `hacluster apply` first",
+            static_message!("if you intend that, remove `delay` from [dr] and run `{HACLUSTER} apply` first"),
         ));
     }
     check_unlisted_regions(target, others, consent)?;
@@ -163,14 +164,14 @@ fn check_switch(
     }
     if !state.is_streaming() {
         let hint = format!(
-            "repair the replication, or first stop the writes with `hacluster dr demote` in {old_name}"
+            "repair the replication, or first stop the writes with `{HACLUSTER} dr demote` in {old_name}"
         );
         return Err(refusal(&format!("region {name} does not stream from {old_name}"), hint));
     }
     if lag > MAX_SWITCH_LAG {
         return Err(refusal(
             &format!("region {name} lags by {}", format_bytes(lag)),
-            "wait until `hacluster dr status` shows that it has caught up",
+            static_message!("wait until `{HACLUSTER} dr status` shows that it has caught up"),
         ));
     }
     Ok(())
@@ -224,14 +225,14 @@ pub(crate) fn check_demotion(
     if state.config.is_null() {
         return Err(refusal(
             &format!("cannot read Patroni's configuration in region {name}"),
-            "check the region with `hacluster status`",
+            static_message!("check the region with `{HACLUSTER} status`"),
         ));
     }
     check_not_paused(region)?;
     match primary {
         None if is_reinit || matches!(state.role, Role::Standby | Role::Fenced) => Err(refusal(
             &format!("there is no reachable primary region for {name} to follow"),
-            "see `hacluster dr status`",
+            static_message!("see `{HACLUSTER} dr status`"),
         )),
         // The guard of the other region would fence it, which would leave no primary.
         Some((other, primary)) if state.epoch() > primary.epoch() => Err(refusal(
@@ -249,7 +250,10 @@ pub(crate) fn rejoin_loss(
     (primary_name, primary): NamedState<'_>,
 ) -> Result<Option<String>, Failure> {
     let Some(leader) = primary.leader_state() else {
-        return Err(refusal(&format!("region {primary_name} has no primary"), "see `hacluster dr status`"));
+        return Err(refusal(
+            &format!("region {primary_name} has no primary"),
+            static_message!("see `{HACLUSTER} dr status`"),
+        ));
     };
     // Two regions that are cut off from each other choose the same number for their next timeline.
     let last_common = primary.config["promotion"]["timeline"].as_u64().unwrap_or(u64::MAX);
@@ -299,13 +303,20 @@ pub(crate) fn check_bootstrap(
             None => Ok(()),
         };
     }
+    check_others_are_empty(name, others)
+}
+
+fn check_others_are_empty(name: &str, others: &[NamedState<'_>]) -> Result<(), Failure> {
     match others.iter().find(|(_, other)| other.role != Role::Empty) {
         None => Ok(()),
         Some((other, found)) if found.role == Role::Unknown => {
             let message = format!(
                 "refusing to create a database in {name}: cannot verify that region {other} has none"
             );
-            Err(refusal(&message, format!("make the nodes of {other} reachable; see `hacluster dr status`")))
+            Err(refusal(
+                &message,
+                format!("make the nodes of {other} reachable; see `{HACLUSTER} dr status`"),
+            ))
         }
         Some((other, _)) => {
             let message =

@@ -1,6 +1,7 @@
 //! Checks that keep `apply` and other commands from harming a region.
 
 use super::region::{Region, open_all, states};
+use crate::base::printed_command::HACLUSTER;
 use crate::component::dr::facts::{Role, is_standby_region};
 use crate::component::dr::operations::decision::check_bootstrap;
 use crate::inventory::Inventory;
@@ -86,9 +87,8 @@ pub(crate) async fn require_primary_region(workspace: &Workspace, command: &str)
     let (own, others) = open_all(workspace, &workspaces, None).await?;
     if is_standby_region(&own.state.config) || others.iter().any(|other| other.state.role == Role::Primary) {
         let message = format!("cannot run `{command}`: {} is not the primary region", own.name());
-        return Err(
-            Failure::new(Reason::Unsafe, message).hint("`hacluster dr status` shows the primary region")
-        );
+        return Err(Failure::new(Reason::Unsafe, message)
+            .hint(format!("`{HACLUSTER} dr status` shows the primary region")));
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use serde::Serialize;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::facts::Fact;
 use crate::inventory::Inventory;
 use crate::inventory::product::ingress::Certificate;
@@ -42,7 +43,7 @@ impl CertificateExpiry {
                 return Self::from_cert_manager(cluster, findings);
             }
             Certificate::Dns01 | Certificate::Http01 => return None,
-            Certificate::SelfSigned => "run `hacluster apply` to renew the certificate",
+            Certificate::SelfSigned => static_message!("run `{HACLUSTER} apply` to renew the certificate"),
             Certificate::Provided => "provide a new certificate",
         };
         Self::from_files(cluster, advice, findings)

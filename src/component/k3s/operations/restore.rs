@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::snapshots::SnapshotFile;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::exec::LockedHosts;
 use crate::report::error::{Failure, Reason};
@@ -60,11 +61,11 @@ impl<'a> SnapshotRestore<'a> {
         let ended = self.call_on(&[self.servers, agents].concat(), &["hac_end_pods"]).await;
         self.call(&self.snapshot.host, &["hac_start"]).await.map_err(|failure| {
             failure
-                .hint("run `hacluster apply` when the API is ready, or restore another snapshot")
+                .hint(format!("run `{HACLUSTER} apply` when the API is ready, or restore another snapshot"))
                 .hint(format!("the previous data is in {kept} on each server"))
         })?;
         ended.map_err(|failure| {
-            failure.hint("the data is restored, but the node's pods were not restarted: reboot the node, then run `hacluster apply`")
+            failure.hint(format!("the data is restored, but the node's pods were not restarted: reboot the node, then run `{HACLUSTER} apply`"))
         })
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::facts::{Fact, Facts};
 use crate::report::error::{Failure, Reason};
 
@@ -74,7 +75,7 @@ pub(crate) fn find_snapshot(
     snapshots.into_iter().find(is_wanted).ok_or_else(|| {
         let location = on.unwrap_or("any K3s server");
         Failure::new(Reason::Usage, format!("cannot restore {name}: the snapshot is not on {location}"))
-            .hint("list the snapshots with `hacluster k3s-snapshot list`")
+            .hint(format!("list the snapshots with `{HACLUSTER} k3s-snapshot list`"))
             .hint("copy a snapshot from S3 into /var/lib/rancher/k3s/server/db/snapshots on a server first")
     })
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::facts::Health;
 use crate::inventory::Host;
 use crate::report::section::{HealthFindings, LineSeverity, StatusContext, StatusSection};
@@ -64,14 +65,14 @@ pub(super) fn add_to_section(cluster: &StatusContext<'_>, section: &mut StatusSe
     let server = cluster.hosts.iter().find(is_ready_server).map_or("SERVER", |host| &host.name);
     let message = |name: &String| {
         format!(
-            "{name} is not in the inventory: run `hacluster exec --on {server} -- kubectl delete node {name}`"
+            "{name} is not in the inventory: run `{HACLUSTER} exec --on {server} -- kubectl delete node {name}`"
         )
     };
     section.pending_actions.extend(nodes.keys().filter(is_orphaned).map(message));
     let cordoned =
         cluster.view.services.kubernetes.cordoned.iter().flatten().filter(|name| !is_orphaned(name));
     section.pending_actions.extend(cordoned.map(|name| {
-        format!("{name} is cordoned: if hacluster drained it, run `hacluster node undrain {name}`")
+        format!("{name} is cordoned: if hacluster drained it, run `{HACLUSTER} node undrain {name}`")
     }));
 }
 

@@ -1,5 +1,6 @@
 //! Rules for failover candidates, including the NAS.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 
@@ -15,8 +16,8 @@ pub(crate) fn synchronous_nas(inventory: &Inventory) -> Vec<Problem> {
         nas.name
     );
     let problem = inventory.problem("HAC-E052", "postgres.synchronous", message);
-    let help =
-        "write synchronous = false, or failover_priority = 0 in [truenas] to keep it as a replica only";
+    let help = Hint::set("write", "synchronous", "false")
+        .then(", or failover_priority = 0 in [truenas] to keep it as a replica only");
     vec![problem.also(inventory.span("truenas"), "configured as a failover candidate").help(help)]
 }
 
@@ -34,7 +35,10 @@ pub(crate) fn low_lag_limit(inventory: &Inventory) -> Vec<Problem> {
          promoted if it lags by more than that"
     );
     let problem = inventory.problem("HAC-W052", "postgres.maximum_lag_on_failover", message).warning();
-    vec![problem.help("write 33554432 (32 MiB), or more for a write-heavy workload")]
+    vec![
+        problem
+            .help(Hint::replace("write", "33554432").then(" (32 MiB), or more for a write-heavy workload")),
+    ]
 }
 
 pub(crate) fn no_failover_candidate(inventory: &Inventory) -> Vec<Problem> {

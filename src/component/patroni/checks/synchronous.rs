@@ -1,5 +1,6 @@
 //! Validation of the synchronous replication settings.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::postgres::SynchronousMode;
 use crate::inventory::{Host, Inventory};
@@ -31,7 +32,7 @@ pub(crate) fn options_without_mode(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("`{key}` requires synchronous replication, which is off");
         inventory
             .problem("HAC-E054", key, message)
-            .help("remove the line, or add synchronous = true to [postgres]")
+            .help(Hint::remove_line().then(", or add synchronous = true to [postgres]"))
     };
     options.into_iter().filter(|(_, is_set)| *is_set && !postgres.synchronous).map(problem).collect()
 }

@@ -1,5 +1,6 @@
 //! Rules for Patroni's timeouts and intervals.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 
@@ -27,7 +28,7 @@ pub(crate) fn patroni_minima(inventory: &Inventory) -> Vec<Problem> {
         let enough = if key == "ttl" { minimum.max(lock_renewal(inventory)) } else { minimum };
         inventory
             .problem("HAC-E050", path, message)
-            .help(format!("write {key} = {enough}, or remove the line to use the preset"))
+            .help(Hint::set("write", key, enough).then(", or remove the line to use the preset"))
     };
     low.map(problem).collect()
 }
@@ -44,8 +45,8 @@ pub(crate) fn patroni_ttl(inventory: &Inventory) -> Vec<Problem> {
         "loop_wait + 2 * retry_timeout must not exceed ttl: {wait} + 2 * {retry} = {sum} s > {ttl} s, \
          so a healthy leader could lose its lock"
     );
-    let help =
-        format!("write ttl = {}, or remove the lines and keep the preset's 30/5/10 or 20/5/5", sum.max(20));
+    let help = Hint::set("write", "ttl", sum.max(20))
+        .then(", or remove the lines and keep the preset's 30/5/10 or 20/5/5");
     vec![inventory.problem("HAC-E050", path, message).help(help)]
 }
 
@@ -62,6 +63,6 @@ pub(crate) fn vip_check_interval(inventory: &Inventory) -> Vec<Problem> {
         "`vip.check_interval` is {interval} s, but must be from 1 to {longest} s with a `retry_timeout` of {retry} s, \
          so that an unresponsive primary releases the VIP before a failover"
     );
-    let help = format!("write check_interval = {}", interval.clamp(1, longest));
+    let help = Hint::set("write", "check_interval", interval.clamp(1, longest));
     vec![inventory.problem("HAC-E050", "vip.check_interval", message).help(help)]
 }

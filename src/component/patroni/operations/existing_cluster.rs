@@ -7,6 +7,7 @@ use futures_util::future::try_join_all;
 
 use super::adopt;
 use super::adopt::{AdoptionState, PatroniOwner};
+use crate::base::printed_command::HACLUSTER;
 use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
@@ -69,11 +70,11 @@ fn primary_and_replicas(members: &[(String, AdoptionState)]) -> Result<(String, 
         members.iter().filter(|(_, seen)| seen.patroni.is_some() || seen.leads.is_some()).peekable();
     if active.peek().is_some() && active.all(|(_, seen)| seen.patroni == Some(PatroniOwner::Ours)) {
         let failure = Failure::new(Reason::Usage, "this cluster is already managed by hacluster");
-        return Err(failure.hint("use `hacluster apply` to change the cluster"));
+        return Err(failure.hint(format!("use `{HACLUSTER} apply` to change the cluster")));
     }
     if members.iter().all(|(_, seen)| seen.leads.is_none()) {
         let failure = refused("PostgreSQL is not responding on any node".to_owned());
-        return Err(failure.hint("use `hacluster apply` to create a new cluster"));
+        return Err(failure.hint(format!("use `{HACLUSTER} apply` to create a new cluster")));
     }
     if let Some((name, _)) = members.iter().find(|(_, seen)| seen.leads.is_none()) {
         return Err(refused(format!("PostgreSQL on {name} is not responding"))
@@ -108,7 +109,7 @@ fn check_data_directories(members: &[(String, AdoptionState)], data: &str) -> Re
         seen.data
     );
     let hint = format!(
-        "set data = \"{}\" in [postgres], or generate an inventory for the existing cluster with `hacluster init`",
+        "set data = \"{}\" in [postgres], or generate an inventory for the existing cluster with `{HACLUSTER} init`",
         seen.data
     );
     Err(Failure::new(Reason::Unsafe, message).hint(hint))

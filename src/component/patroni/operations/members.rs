@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::component::patroni::rest::wait_until_running_script;
 use crate::exec::LockedHosts;
 use crate::report::error::Failure;
@@ -52,7 +53,8 @@ impl PostgresMembers<'_> {
     }
 
     async fn run_on_host(&self, host: &str, script: &str, timeout: Duration) -> Result<(), Failure> {
-        let hint = "run `hacluster apply` to start PostgreSQL on the nodes where it is stopped";
+        let hint =
+            static_message!("run `{HACLUSTER} apply` to start PostgreSQL on the nodes where it is stopped");
         let result = self.hosts.run_checked(host, script, timeout).await;
         result.map(drop).map_err(|error| Failure::from(error).hint(hint))
     }

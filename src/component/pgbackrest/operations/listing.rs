@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::recovery_agent;
+use crate::base::printed_command::HACLUSTER;
 use crate::component::pgbackrest::archiver::Archiver;
 use crate::component::pgbackrest::{Backups, Catalog, Damage, Instance};
 use crate::facts::{Fact, Facts, Needs};
@@ -40,12 +41,12 @@ struct HostView<'a> {
 
 impl<'a> HostView<'a> {
     fn new(host: &'a str, facts: &Facts, instance: &Instance) -> Self {
-        let backups =
-            match facts.query_outputs.get(&Backups::query(instance)) {
-                Some(Fact::Present(text)) => Backups::parse(text, instance.component()),
-                _ => Err("`pgbackrest info` failed; if backups are not set up yet, run `hacluster apply`"
-                    .to_owned()),
-            };
+        let backups = match facts.query_outputs.get(&Backups::query(instance)) {
+            Some(Fact::Present(text)) => Backups::parse(text, instance.component()),
+            _ => Err(format!(
+                "`pgbackrest info` failed; if backups are not set up yet, run `{HACLUSTER} apply`"
+            )),
+        };
         let server = facts.query_outputs.get(&Archiver::query(instance)).and_then(Fact::present);
         Self { host, backups, server: server.and_then(|json| serde_json::from_str(json).ok()) }
     }
@@ -60,7 +61,7 @@ impl<'a> HostView<'a> {
         let problem = match &self.backups {
             Err(cause) => format!("cannot read the backup repository: {cause}"),
             Ok(_) if server.is_failing => {
-                "cannot archive its WAL; `hacluster status` shows the cause".to_owned()
+                format!("cannot archive its WAL; `{HACLUSTER} status` shows the cause")
             }
             Ok(_) => return None,
         };

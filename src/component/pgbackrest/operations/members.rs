@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::exec::Deadline;
 use crate::report::error::{Failure, Reason};
 use crate::workspace::connection::host_agent::HostAgent;
@@ -69,7 +70,9 @@ impl Members {
             let Some(PatroniCluster { leader, is_paused, members }) = cluster else { return Ok(None) };
             if is_paused {
                 let message = "cannot restore in maintenance mode: Patroni would not start the restored data";
-                return Err(Failure::new(Reason::Unsafe, message).hint("run `hacluster maintenance off`"));
+                return Err(
+                    Failure::new(Reason::Unsafe, message).hint(format!("run `{HACLUSTER} maintenance off`"))
+                );
             }
             let is_absent = |name: &&String| !self.agents.iter().any(|agent| agent.host == **name);
             let Some(running) = members.iter().chain(&leader).find(is_absent) else { return Ok(leader) };

@@ -11,6 +11,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::pgbackrest::info::{StanzaInfo, reader_command};
 use crate::report::Reporter;
@@ -34,7 +35,7 @@ pub(crate) async fn download(
     let keeper = workspace.inventory.setting("backup.host").and_then(|host| reached.ok.get(host.as_str()?));
     let link = keeper.or(reached.ok.values().next()).ok_or_else(|| {
         Failure::new(Reason::Unreachable, "no node with access to the backup repository is reachable")
-            .hint("check the nodes with `hacluster status`")
+            .hint(format!("check the nodes with `{HACLUSTER} status`"))
     })?;
     let repository = Repository { link, stanza: workspace.name() };
     let (label, files) = repository.newest_files().await?;
@@ -52,8 +53,9 @@ impl Repository<'_> {
     /// Returns the label of the newest usable backup, and the files that a recovery from it requires.
     async fn newest_files(&self) -> Result<(String, Vec<String>), Failure> {
         let stanza = self.stanza;
-        let unusable =
-            |cause: String| copy_error(cause).hint("check the repository with `hacluster backup list`");
+        let unusable = |cause: String| {
+            copy_error(cause).hint(format!("check the repository with `{HACLUSTER} backup list`"))
+        };
         let info: StanzaInfo = self.query(&format!("info | {}", reader_command())).await?;
         let info = info.readable().map_err(unusable)?;
         let mut usable = info.backups.iter().rev().filter(|backup| backup.is_usable());

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::recovery_agent::read_catalog;
 use super::session::Session;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::pgbackrest::{
     Catalog, History, Lsn, RecoveryPlan, RecoveryStop, Target, Unresolvable, cluster_zone, format_time,
@@ -266,7 +267,7 @@ impl Search<'_> {
                 ));
                 if let Some(lsn) = last {
                     error.hint = format!(
-                        "to restore all data up to the missing WAL segment, run `hacluster restore` with the target {lsn} --timeline {timeline}"
+                        "to restore all data up to the missing WAL segment, run `{HACLUSTER} restore` with the target {lsn} --timeline {timeline}"
                     );
                 }
                 Err(error.into())

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::members::{MemberState, Members};
 use super::recovery_agent;
+use crate::base::printed_command::HACLUSTER;
 use crate::component::pgbackrest::Instance;
 use crate::exec::{
     Event, EventSink as _, LockedHosts, StopSignals, listen_for_stop_signals, wait_for_signals,
@@ -69,7 +70,7 @@ impl<'a> Session<'a> {
         if members.agents.is_empty() {
             let failure = Failure::new(Reason::Unreachable, format!("no node can run {}", instance.title()));
             let failure = members.absent.into_iter().fold(failure, |failure, (_, cause)| failure.hint(cause));
-            return Err(failure.hint("set up a new node with `hacluster apply` first"));
+            return Err(failure.hint(format!("set up a new node with `{HACLUSTER} apply` first")));
         }
         let started = Instant::now();
         Ok(Self { ui, workspace, instance, members, reached, locked: None, history_entry: None, started })

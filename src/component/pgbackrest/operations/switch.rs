@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::session::Session;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::pgbackrest::operations::repository::{repository_host, upgrade_stanza};
 use crate::exec::{StopSignals, wait_for_signals};
@@ -74,7 +75,7 @@ impl Switch {
             Some(timeline) => tokio::select! {
                 () = self.rejoin_and_back_up(session, timeline, takes_backup) => Exit::Clean,
                 () = wait_for_signals(stops, 1) => {
-                    ui.print_error("the data is restored; check `hacluster status`, and run `hacluster reinit NODE` for any replica that does not stream");
+                    ui.print_error(&format!("the data is restored; check `{HACLUSTER} status`, and run `{HACLUSTER} reinit NODE` for any replica that does not stream"));
                     Exit::Interrupted
                 }
             },
@@ -133,8 +134,8 @@ impl Switch {
             session.members.others(self.member).map(|agent| agent.call::<()>("stay_stopped", json!({}))),
         )
         .await;
-        let undo = format!("hacluster restore --undo{}", session.instance.flag());
-        failure.hint(format!("repair the cause and run `hacluster apply`, or switch back with `{undo}`"))
+        let undo = format!("{HACLUSTER} restore --undo{}", session.instance.flag());
+        failure.hint(format!("repair the cause and run `{HACLUSTER} apply`, or switch back with `{undo}`"))
     }
 
     /// Rejoins the replicas and takes a new backup. The data is already restored, so failures are
@@ -167,7 +168,7 @@ impl Switch {
             None => {}
             Some(cause) => {
                 session.ui.print_error(&format!(
-                    "warning: the new backup failed; run `hacluster backup now`: {cause}"
+                    "warning: the new backup failed; run `{HACLUSTER} backup now`: {cause}"
                 ));
             }
         }
@@ -184,20 +185,21 @@ impl Switch {
             &json!({ "type": "restored", "host": host, "timeline": timeline, "kept": replaced.kept }),
         )?;
         let mut text = if replaced.is_started {
-            "\nRun `hacluster apply` to bring the declared users, passwords and databases up to date.\n"
-                .to_owned()
+            format!(
+                "\nRun `{HACLUSTER} apply` to bring the declared users, passwords and databases up to date.\n"
+            )
         } else {
-            format!("\nRun `hacluster apply` to start {}.\n", session.instance.title())
+            format!("\nRun `{HACLUSTER} apply` to start {}.\n", session.instance.title())
         };
         if needs_apply_before_backup(session, replaced) {
-            text += "Then take a backup with `hacluster backup now --full`.\n";
+            text += &format!("Then take a backup with `{HACLUSTER} backup now --full`.\n");
         }
         for (absent, _) in &session.members.absent {
             text +=
-                &format!("If {absent} does not stream when it returns, run `hacluster reinit {absent}`.\n");
+                &format!("If {absent} does not stream when it returns, run `{HACLUSTER} reinit {absent}`.\n");
         }
         if let Some(kept) = &replaced.kept {
-            let [undo, discard] = ["undo", "discard"].map(|flag| format!("hacluster restore --{flag}{of}"));
+            let [undo, discard] = ["undo", "discard"].map(|flag| format!("{HACLUSTER} restore --{flag}{of}"));
             text += &format!(
                 "The replaced data is kept in {host}:{kept}.\n  \
                  `{undo}` switches back to it.\n  \
@@ -220,7 +222,7 @@ fn needs_apply_before_backup(session: &Session<'_>, replaced: &Replaced) -> bool
 fn leave_to_the_nodes(session: &mut Session<'_>, failure: Failure) -> Failure {
     session.members.agents.clear();
     failure.hint(
-        "the nodes either finish the switch to the restored data or start with their previous data; check `hacluster status`",
+        format!("the nodes either finish the switch to the restored data or start with their previous data; check `{HACLUSTER} status`"),
     )
 }
 

@@ -5,6 +5,7 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::component::pgbackrest::catalog::Catalog;
 use crate::component::pgbackrest::info::{BackupInfo, StanzaInfo, reader_command};
 use crate::component::pgbackrest::instance::Instance;
@@ -177,7 +178,7 @@ impl Backups {
         let table =
             format_table(&["TIMELINE", "FROM", "TO", "STATE"], &ranges.iter().map(row).collect::<Vec<_>>());
         let of = self.of.as_ref().map(|of| format!(" --component {of}")).unwrap_or_default();
-        format!("\n{table}\n`hacluster restore TIME{of}` recovers to any time in these ranges.\n")
+        format!("\n{table}\n`{HACLUSTER} restore TIME{of}` recovers to any time in these ranges.\n")
     }
 }
 

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use self::restorable::{Restorability, Verdict};
-use super::damage::{DAMAGE_REMEDY, Damage};
+use super::damage::{Damage, damage_remedy};
 use super::instance::Instance;
 use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
@@ -50,10 +50,11 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
             // Only the primary's report names the relations, but that report may be missing.
             let named = add_restorability(cluster, &instance, &mut section);
             if let Some(damage) = named.or_else(|| damaged.remove(instance.stanza.as_str())) {
-                section
-                    .findings
-                    .problems
-                    .push(format!("{}; {DAMAGE_REMEDY}", damage.describe(&instance.stanza)));
+                section.findings.problems.push(format!(
+                    "{}; {}",
+                    damage.describe(&instance.stanza),
+                    damage_remedy()
+                ));
             }
         }
     }

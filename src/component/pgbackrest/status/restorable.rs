@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::base::printed_command::HACLUSTER;
 use crate::component::pgbackrest::catalog::Catalog;
 use crate::component::pgbackrest::damage::Damage;
 use crate::component::pgbackrest::instance::Instance;
@@ -44,10 +45,10 @@ impl Restorability {
         let catalog = Catalog::parse(report.catalog).ok()?;
         let history = catalog.ancestry(report.timeline);
         let horizon = catalog.segment_size.parse(&report.horizon)?.number;
-        let lacks = |cause: String| Verdict::NotRestorable(format!("{cause}; run `hacluster backup now`"));
+        let lacks = |cause: String| Verdict::NotRestorable(format!("{cause}; run `{HACLUSTER} backup now`"));
         let verdict = match catalog.backups_in(&history).next_back() {
             _ if catalog.system_id != report.system_id && catalog.version == instance.version.to_string() => {
-                let restore = format!("hacluster restore latest{}", instance.flag());
+                let restore = format!("{HACLUSTER} restore latest{}", instance.flag());
                 Verdict::NotRestorable(format!(
                     "the backups belong to a different database system; `{restore}` restores it"
                 ))

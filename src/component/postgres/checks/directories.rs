@@ -1,5 +1,6 @@
 //! Rules for the data directories of PostgreSQL and etcd.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::value::path::{normal, within};
@@ -51,7 +52,7 @@ pub(crate) fn package_homes(inventory: &Inventory) -> Vec<Problem> {
                 let table = key.split('.').next().unwrap_or(key);
                 let example =
                     if key == own_key { format!("{home}/data") } else { format!("/var/lib/{table}-data") };
-                problems.push(problem.help(format!("write for example \"{example}\"")));
+                problems.push(problem.help(Hint::replace("write for example", format!("\"{example}\""))));
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Rules for declared extensions and their packages.
 
 use super::parameters::problem_at_key;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::server::Server;
@@ -23,7 +24,11 @@ pub(crate) fn names_and_databases(inventory: &Inventory) -> Vec<Problem> {
             let path = format!("postgres.database[{index}].extensions[{position}]");
             if let Some((_, right)) = MISNOMERS.iter().find(|(wrong, _)| *wrong == &**name) {
                 let message = format!("the extension of {name} is named {right}");
-                problems.push(inventory.problem(CODE, &path, message).help(format!("write {right:?}")));
+                problems.push(
+                    inventory
+                        .problem(CODE, &path, message)
+                        .help(Hint::replace("write", format!("{right:?}"))),
+                );
             } else if &**name == "pg_cron" {
                 let server = Server::of(inventory, database.instance);
                 problems.extend(misplaced_scheduler(inventory, &server, &database.name, &path));

@@ -1,5 +1,6 @@
 //! Rules for `[[postgres.grant]]`.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::objects::{GrantOn, PostgresGrant, Privilege};
@@ -20,10 +21,10 @@ pub(crate) fn errors(inventory: &Inventory) -> Vec<Problem> {
 struct GrantError {
     key: String,
     message: String,
-    help: String,
+    help: Hint,
 }
 
-fn grant_error(key: &str, message: impl Into<String>, help: impl Into<String>) -> GrantError {
+fn grant_error(key: &str, message: impl Into<String>, help: impl Into<Hint>) -> GrantError {
     GrantError { key: key.to_owned(), message: message.into(), help: help.into() }
 }
 
@@ -65,7 +66,7 @@ fn target_errors(inventory: &Inventory, grant: &PostgresGrant) -> Vec<GrantError
         }
         (None, GrantOn::Schema | GrantOn::Tables | GrantOn::Sequences) => {
             let message = format!("on = \"{on}\" requires a schema");
-            all.push(grant_error(".on", message, "add a line schema = \"public\""));
+            all.push(grant_error(".on", message, Hint::set("add a line", "schema", "\"public\"")));
         }
         _ => {}
     }

@@ -1,5 +1,6 @@
 //! Rules for `[[postgres.hba]]`, the client authentication rules of `pg_hba.conf`.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::objects::{HbaType, PostgresHba};
@@ -22,7 +23,7 @@ fn problem(
     index: usize,
     key: &str,
     message: String,
-    help: impl Into<String>,
+    help: impl Into<Hint>,
 ) -> Problem {
     inventory.problem("HAC-E058", &format!("postgres.hba[{index}].{key}"), message).help(help)
 }
@@ -34,25 +35,28 @@ pub(crate) fn methods(inventory: &Inventory) -> Vec<Problem> {
 
 fn method(inventory: &Inventory, index: usize, rule: &PostgresHba) -> Option<Problem> {
     let method = &*rule.method;
-    let error = |message: String, help: &str| Some(problem(inventory, index, "method", message, help));
+    let error = |message: String, help: Hint| Some(problem(inventory, index, "method", message, help));
     if let Some((_, reason)) = REJECTED_METHODS.iter().find(|(refused, _)| *refused == method) {
         return error(
             format!("the method {method} {reason}"),
-            "write method = \"scram-sha-256\", or remove the line",
+            Hint::set("write", "method", "\"scram-sha-256\"").then(", or remove the line"),
         );
     }
     if !METHODS.contains(&method) {
         let message = format!("`method` is \"{method}\"; allowed methods are {}", METHODS.join(", "));
-        return error(message, "write method = \"scram-sha-256\", or remove the line");
+        return error(
+            message,
+            Hint::set("write", "method", "\"scram-sha-256\"").then(", or remove the line"),
+        );
     }
     match (method, rule.r#type) {
         ("peer", HbaType::Hostssl | HbaType::Host | HbaType::Hostnossl) => error(
             "peer works only for local connections, because the kernel identifies the client".to_owned(),
-            "write type = \"local\", or another method",
+            Hint::set("write", "type", "\"local\"").then(", or another method"),
         ),
         ("cert", HbaType::Local | HbaType::Host | HbaType::Hostnossl) => error(
             "cert requires TLS, because a certificate identifies the client".to_owned(),
-            "write type = \"hostssl\", or another method",
+            Hint::set("write", "type", "\"hostssl\"").then(", or another method"),
         ),
         _ => None,
     }
@@ -65,12 +69,12 @@ pub(crate) fn addresses(inventory: &Inventory) -> Vec<Problem> {
         if local && rule.address.is_some() {
             let message =
                 "a local rule cannot have an address, because it applies to the Unix socket".to_owned();
-            problems.push(problem(inventory, index, "address", message, "remove the line"));
+            problems.push(problem(inventory, index, "address", message, Hint::remove_line()));
         }
         let missing = !local && rule.address.is_none();
         if missing && !inventory.is_written(&format!("postgres.hba[{index}].address")) {
             let message = format!("a {} rule requires an address", rule.r#type);
-            let help = format!("add a line address = \"{}\"", inventory.network.subnet);
+            let help = Hint::set("add a line", "address", format!("\"{}\"", inventory.network.subnet));
             problems.push(problem(inventory, index, "address", message, help));
         }
     }
@@ -105,7 +109,11 @@ pub(crate) fn without_tls(inventory: &Inventory) -> Vec<Problem> {
         let message =
             format!("type = \"{}\" allows unencrypted connections, which others can read", rule.r#type);
         let path = format!("postgres.hba[{index}].type");
-        inventory.problem("HAC-W058", &path, message).warning().help("write type = \"hostssl\"")
+        inventory.problem("HAC-W058", &path, message).warning().help(Hint::set(
+            "write",
+            "type",
+            "\"hostssl\"",
+        ))
     };
     rules.map(warn).collect()
 }

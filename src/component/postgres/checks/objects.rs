@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance, PostgresUser};
@@ -115,7 +116,7 @@ pub(crate) fn reserved(inventory: &Inventory) -> Vec<Problem> {
             problems.push(
                 inventory
                     .problem("HAC-E033", &path, message)
-                    .help(format!("write for example \"app-{other}\"")),
+                    .help(Hint::replace("write for example", format!("\"app-{other}\""))),
             );
         }
     }

@@ -1,5 +1,6 @@
 //! Rules for PostgreSQL parameters that have the type string but accept only certain keywords.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::suggest::nearest;
@@ -143,7 +144,7 @@ pub(crate) fn unknown_keywords(inventory: &Inventory) -> Vec<Problem> {
             _ => known[0],
         });
         let fixed = words.iter().map(|word| if word == invalid { fixed } else { word }).collect::<Vec<_>>();
-        let help = format!("write {name} = \"{}\"", fixed.join(", "));
+        let help = Hint::set("write", name, format!("\"{}\"", fixed.join(", ")));
         problems.push(inventory.problem("HAC-E051", &path, message).help(help));
     }
     problems
@@ -161,7 +162,11 @@ pub(crate) fn conflicting_date_styles(inventory: &Inventory) -> Vec<Problem> {
     });
     let problem = |(styles, path, name): (Vec<String>, String, &str)| {
         let message = format!("`{path}` has conflicting output formats: {}", styles.join(" and "));
-        inventory.problem("HAC-E051", &path, message).help(format!("write {name} = \"{}, ymd\"", styles[0]))
+        inventory.problem("HAC-E051", &path, message).help(Hint::set(
+            "write",
+            name,
+            format!("\"{}, ymd\"", styles[0]),
+        ))
     };
     conflict.map(problem).into_iter().collect()
 }

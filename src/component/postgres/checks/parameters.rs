@@ -1,5 +1,6 @@
 //! Rules for the names and values in `[postgres.parameters]`.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::postgres::percentage::is_percentage;
 use crate::inventory::product::postgres_settings::{PostgresSetting, find, majors, names};
@@ -103,7 +104,7 @@ pub(crate) fn managed(inventory: &Inventory) -> Vec<Problem> {
         let (_, owner) = MANAGED.iter().find(|(owned, _)| *owned == name)?;
         let instead = if owner.starts_with('`') { format!(" and set {owner}") } else { String::new() };
         let message = format!("the parameter {name} is set by {owner}");
-        Some(problem_at_name(inventory, "HAC-E055", name, message).help(format!("remove the line{instead}")))
+        Some(problem_at_name(inventory, "HAC-E055", name, message).help(Hint::remove_line().then(instead)))
     };
     parameters(inventory).filter_map(problem).collect()
 }
@@ -119,7 +120,7 @@ pub(crate) fn unknown_names(inventory: &Inventory) -> Vec<Problem> {
             let plain = name.to_lowercase().replace('-', "_");
             let help = match is_valid_name(&plain) {
                 _ if !plain.contains('.') => unknown_parameter_hint(&plain, major),
-                true => format!("did you mean {plain}?"),
+                true => format!("did you mean {plain}?").into(),
                 false => "use the form NAME or EXTENSION.NAME".to_owned(),
             };
             Some(("HAC-E030", message, help))
@@ -128,12 +129,12 @@ pub(crate) fn unknown_names(inventory: &Inventory) -> Vec<Problem> {
         _ if name.contains('.') => None,
         Some(_) if IGNORED_BY_PATRONI.contains(&name) => {
             let message = format!("the parameter {name} is unknown to Patroni 4.0, which ignores it");
-            Some(("HAC-E051", message, "remove the line".to_owned()))
+            Some(("HAC-E051", message, Hint::remove_line()))
         }
         Some(setting) if !setting.is_settable() => {
             let message =
                 format!("the parameter {name} reports server or transaction state and cannot be configured");
-            Some(("HAC-E051", message, "remove the line".to_owned()))
+            Some(("HAC-E051", message, Hint::remove_line()))
         }
         Some(_) => None,
         None => {
@@ -142,13 +143,24 @@ pub(crate) fn unknown_names(inventory: &Inventory) -> Vec<Problem> {
     };
     let problem = |(name, ..): (&str, &Scalar, String)| {
         let (code, message, mut help) = invalid(name)?;
-        let mut set = inventory.postgres.parameters.keys();
-        if let Some(other) = set.find(|other| help == format!("did you mean {other}?")) {
-            help = format!("remove the line: {other} is already set");
+        if let Some(other) = intended_name(name, major)
+            .filter(|other| inventory.postgres.parameters.keys().any(|set| **set == **other))
+        {
+            help = Hint::remove_line().then(format!(": {other} is already set"));
         }
         Some(problem_at_name(inventory, code, name, message).help(help))
     };
     parameters(inventory).filter_map(problem).collect()
+}
+
+/// Returns the parameter of which `name` is a misspelling.
+fn intended_name(name: &str, major: u32) -> Option<String> {
+    let plain = name.to_lowercase().replace('-', "_");
+    if SUCCESSORS.iter().any(|(removed, _)| *removed == plain) {
+        return None;
+    }
+    let near = if plain.contains('.') { plain } else { nearest(&plain, names(major))?.to_lowercase() };
+    Some(near).filter(|near| near != name)
 }
 
 /// Returns true if `name` has the form `NAME` or `EXTENSION.NAME`.
@@ -168,15 +180,15 @@ pub(crate) fn unknown_parameter_message(name: &str, major: u32) -> String {
     format!("PostgreSQL {major} has no parameter {name}{elsewhere}")
 }
 
-pub(crate) fn unknown_parameter_hint(name: &str, major: u32) -> String {
+pub(crate) fn unknown_parameter_hint(name: &str, major: u32) -> Hint {
     if let Some((_, successor)) = SUCCESSORS.iter().find(|(removed, _)| *removed == name) {
-        return format!("write {successor}");
+        return format!("write {successor}").into();
     }
     match nearest(name, names(major)) {
-        Some(near) => format!("did you mean {}?", near.to_lowercase()),
-        None if !majors(name).is_empty() => "remove the line".to_owned(),
+        Some(near) => format!("did you mean {}?", near.to_lowercase()).into(),
+        None if !majors(name).is_empty() => Hint::remove_line(),
         None => {
-            "remove the line; extension parameters contain a dot, as in pg_stat_statements.max".to_owned()
+            Hint::remove_line().then("; extension parameters contain a dot, as in pg_stat_statements.max")
         }
     }
 }
@@ -200,8 +212,8 @@ pub(crate) fn value_problem(
     let words = || nearest(&value.to_string(), setting.keywords().into_iter()).map(str::to_owned);
     let suggestion = setting.suggest_correction(&value.to_string()).or_else(words);
     let help = match suggestion.filter(|suggestion| setting.validation_error(suggestion).is_none()) {
-        Some(suggestion) => format!("write {} = {}", key(name), literal(&suggestion)),
-        None => format!("the PostgreSQL default is {} = {}", key(name), literal(&setting.example())),
+        Some(suggestion) => Hint::set("write", key(name), literal(&suggestion)),
+        None => format!("the PostgreSQL default is {} = {}", key(name), literal(&setting.example())).into(),
     };
     Some(inventory.problem("HAC-E051", path, message).help(help))
 }
@@ -238,7 +250,7 @@ pub(crate) fn unknown_time_zones(inventory: &Inventory) -> Vec<Problem> {
         let invalid = ["timezone", "log_timezone"].contains(&name) && unknown(&text);
         invalid.then(|| {
             let zone = renamed(&text).or_else(|| suggest_zone(&text)).unwrap_or("Etc/UTC");
-            let help = format!("write {name} = \"{zone}\"");
+            let help = Hint::set("write", name, format!("\"{zone}\""));
             let message = format!("`{path}` is {}, which is not a known time zone", display_value(value));
             inventory.problem("HAC-E051", &path, message).help(help)
         })
@@ -265,7 +277,7 @@ pub(crate) fn below_patroni_minimum(inventory: &Inventory) -> Vec<Problem> {
             }
             _ => return None,
         };
-        let help = format!("write {name} = {} or more", literal(minimum));
+        let help = Hint::set("write", name, literal(minimum)).then(" or more");
         Some(inventory.problem("HAC-E051", &path, message).help(help))
     };
     let set = parameters(inventory).filter(|(name, ..)| *name != "max_connections");

@@ -1,6 +1,7 @@
 //! Rules for PostgreSQL settings that are valid individually but together prevent the server from
 //! starting.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::postgres_settings::find;
 use crate::inventory::{Inventory, Scalar};
@@ -27,7 +28,7 @@ pub(crate) fn reserved_connections(inventory: &Inventory) -> Vec<Problem> {
     let message =
         format!("`{name}` leaves no connections for ordinary users: {reserved} of {all} are reserved");
     let problem = inventory.problem("HAC-E051", &format!("postgres.parameters.{name}"), message);
-    vec![problem.help(format!("write {name} = 3"))]
+    vec![problem.help(Hint::set("write", name, "3"))]
 }
 
 /// `wal_segment_size` in megabytes. It is fixed when the cluster is initialized.
@@ -44,7 +45,9 @@ pub(crate) fn wal_size(inventory: &Inventory) -> Vec<Problem> {
         let value = inventory.postgres.parameters.get(name).map(Scalar::to_string).unwrap_or_default();
         let message =
             format!("`{path}` is {value}; PostgreSQL requires at least {minimum}MB (two WAL segments)");
-        inventory.problem("HAC-E051", &path, message).help(format!("write {name} = \"{minimum}MB\" or more"))
+        inventory
+            .problem("HAC-E051", &path, message)
+            .help(Hint::set("write", name, format!("\"{minimum}MB\"")).then(" or more"))
     };
     ["min_wal_size", "max_wal_size"].into_iter().filter(small).map(problem).collect()
 }

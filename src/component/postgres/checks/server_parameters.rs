@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use super::parameters::{
     is_valid_name, key, literal, problem_at_key, unknown_parameter_hint, unknown_parameter_message,
 };
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::percentage::is_percentage;
@@ -79,7 +80,7 @@ pub(super) fn check(
         path,
         format!("`{path}` is {value}; the value must be {}", invalid.expected),
     );
-    Some(problem.help(format!("write for example {} = {example}", key(name))))
+    Some(problem.help(Hint::set("write for example", key(name), example)))
 }
 
 /// Returns whether PostgreSQL accepts a value in a spelling that Patroni does not.

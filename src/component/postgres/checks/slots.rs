@@ -1,6 +1,7 @@
 //! Rules for replication slots.
 
 use super::objects::KnownNames;
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresSlot, SlotType};
 use crate::inventory::{Inventory, Scalar};
@@ -32,7 +33,11 @@ pub(crate) fn names(inventory: &Inventory) -> Vec<Problem> {
             return None;
         };
         let path = format!("postgres.slot[{index}].name");
-        Some(inventory.problem(CODE, &path, message).help(format!("write for example {help:?}")))
+        Some(
+            inventory
+                .problem(CODE, &path, message)
+                .help(Hint::replace("write for example", format!("{help:?}"))),
+        )
     };
     slots(inventory).filter_map(problem).collect()
 }
@@ -45,7 +50,7 @@ pub(crate) fn keys_of_type(inventory: &Inventory) -> Vec<Problem> {
             let key = ["database", "plugin"].into_iter().find(|key| inventory.is_written(&path(key)))?;
             let message =
                 format!("a physical slot has no `{key}`, because it streams the WAL of all databases");
-            return Some(inventory.problem(CODE, &path(key), message).help("remove the line"));
+            return Some(inventory.problem(CODE, &path(key), message).help(Hint::remove_line()));
         }
         (!inventory.is_written(&path("database"))).then(|| {
             let message = "a logical slot requires a database".to_owned();
@@ -73,7 +78,7 @@ pub(crate) fn wal_level(inventory: &Inventory) -> Vec<Problem> {
     });
     let problem = |level: String| {
         let message = format!("`wal_level` is {level}, but logical replication slots require \"logical\"");
-        inventory.problem(CODE, "postgres.parameters.wal_level", message).help("remove the line")
+        inventory.problem(CODE, "postgres.parameters.wal_level", message).help(Hint::remove_line())
     };
     level.into_iter().map(problem).collect()
 }

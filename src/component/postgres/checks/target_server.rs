@@ -1,5 +1,6 @@
 //! Checks that the `instance` key of a user, database, grant or `pg_hba` rule names an enabled server.
 
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::component::is_enabled;
@@ -23,7 +24,7 @@ pub(crate) fn disabled_servers(inventory: &Inventory) -> Vec<Problem> {
     let problem = |(list, index, instance): (&&str, usize, &PostgresInstance)| {
         let message =
             format!("`instance` refers to the PostgreSQL server of [{instance}], which is not enabled");
-        let help = format!("remove the line, or add the table [{instance}]");
+        let help = Hint::remove_line().then(format!(", or add the table [{instance}]"));
         inventory.problem("HAC-E043", &format!("postgres.{list}[{index}].instance"), message).help(help)
     };
     orphaned.map(problem).collect()

@@ -1,6 +1,7 @@
 //! Rules for `postgres.memory`, percentages of memory and the parameters of single nodes.
 
 use super::parameters::{problem_at_key, unknown_parameter_hint, unknown_parameter_message, value_problem};
+use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::postgres::percentage::{is_percentage, percentage_of};
 use crate::inventory::product::postgres::server::Server;
@@ -38,12 +39,12 @@ pub(crate) fn memory_budget(inventory: &Inventory) -> Vec<Problem> {
     let (message, help) = if !inventory.postgres.is_tuned() {
         (
             "`postgres.memory` has no effect without tuning".to_owned(),
-            "set tuning = \"oltp\", or remove the line",
+            Hint::set("set", "tuning", "\"oltp\"").then(", or remove the line"),
         )
     } else if mebibytes(size).is_none_or(|mib| mib < MIN_BUDGET_MIB) {
         (
             format!("`postgres.memory` is {size:?}; the minimum is {MIN_BUDGET_MIB}mb"),
-            "write a size such as \"4gb\"",
+            "write a size such as \"4gb\"".into(),
         )
     } else {
         return Vec::new();
@@ -108,7 +109,7 @@ fn node_parameter_problem(inventory: &Inventory, path: &str, name: &str, value: 
     }
     if name.ends_with("_wal_size") && setting.parse_amount(&text).is_some_and(|size| size < MIN_WAL_MB) {
         let message = format!("`{path}` is {text}; PostgreSQL requires at least {MIN_WAL_MB}MB");
-        return Some(inventory.problem("HAC-E051", path, message).help(format!("write {name} = \"1GB\"")));
+        return Some(inventory.problem("HAC-E051", path, message).help(Hint::set("write", name, "\"1GB\"")));
     }
     value_problem(inventory, setting, (name, value, path))
 }

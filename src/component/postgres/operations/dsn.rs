@@ -4,6 +4,7 @@
 use serde_json::{Value, json};
 
 use crate::base::escape;
+use crate::base::printed_command::HACLUSTER;
 use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance};
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
@@ -28,7 +29,7 @@ pub(crate) fn print_urls(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> 
             .unwrap_or("postgres.superuser")
             .trim_start_matches("secret://");
         ui.json(&json!({ "type": "dsn", "database": &*database.name, "url": url, "secret": secret }))?;
-        ui.print(&format!("{url}\n  password: hacluster secrets get {secret}\n"))?;
+        ui.print(&format!("{url}\n  password: {HACLUSTER} secrets get {secret}\n"))?;
     }
     Ok(())
 }

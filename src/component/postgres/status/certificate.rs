@@ -1,5 +1,6 @@
 //! Reports the expiry of the user's own server certificate, which hacluster cannot renew.
 
+use crate::base::printed_command::HACLUSTER;
 use crate::component::postgres::server_certificate::CERTIFICATE_PATH;
 use crate::facts::Needs;
 use crate::inventory::Inventory;
@@ -33,7 +34,7 @@ pub(super) fn add_expiry(cluster: &StatusContext<'_>, section: &mut StatusSectio
         section.lines.push(("database TLS", format!("the certificate {state}"), LineSeverity::Normal));
     } else {
         section.findings.problems.push(format!(
-            "PostgreSQL's certificate {state}, and replication depends on it: store a new one with `hacluster secrets set {}` and apply",
+            "PostgreSQL's certificate {state}, and replication depends on it: store a new one with `{HACLUSTER} secrets set {}` and apply",
             secret.name()
         ));
     }

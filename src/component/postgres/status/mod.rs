@@ -6,6 +6,7 @@ mod collations;
 
 use serde::Deserialize;
 
+use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::facts::Needs;
 use crate::facts::services::sql::{SqlQuery, SqlResult};
 use crate::inventory::{Host, Inventory};
@@ -50,8 +51,9 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         }
     }
     if has_upgrade_copy {
-        let text =
-            "a copy for another major version receives all writes, until `hacluster upgrade --discard`";
+        let text = static_message!(
+            "a copy for another major version receives all writes, until `{HACLUSTER} upgrade --discard`"
+        );
         section.lines.push(("online upgrade", text.to_owned(), LineSeverity::Normal));
     }
     if !undeclared.is_empty() {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::component::redis::facts::RedisRole::{Primary, ReadOnly, Unavailable};
 use crate::component::redis::facts::{RedisState, SCRIPT};
 use crate::exec::LockedHosts;
@@ -98,7 +99,8 @@ impl Promotion<'_> {
     /// Returns the method and the state of the peer.
     async fn assess(&self) -> Result<(Method, Option<RedisState>), Failure> {
         let target = self.state(self.target).await?.ok_or_else(|| {
-            self.failure(Reason::Usage, "the standby is not set up there").hint("run `hacluster apply` first")
+            self.failure(Reason::Usage, "the standby is not set up there")
+                .hint(format!("run `{HACLUSTER} apply` first"))
         })?;
         let peer = if self.is_peer_reachable { self.state(self.peer).await? } else { None };
         let method = choose(target, peer, self.accept_data_loss).map_err(|refusal| self.explain(refusal))?;

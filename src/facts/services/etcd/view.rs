@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{EtcdFact, EtcdRow};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::quorum::margin;
 use crate::facts::reading::{Fact, Health, ObservedHealth, VoteTally};
 
@@ -131,7 +132,7 @@ impl EtcdView {
             format!(
                 "{title} rejects writes (alarm {}): {place}, free space with `etcdctl compact REVISION` and \
                  `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected \
-                 member and run `hacluster apply` to rejoin it)",
+                 member and run `{HACLUSTER} apply` to rejoin it)",
                 alarms.join(", ")
             )
         })

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::SERVER_FUNCTIONS;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::inventory::product::postgres::existing::is_configurable;
 use crate::report::error::{Failure, Reason};
@@ -118,8 +119,8 @@ impl StandaloneServer {
         let verifier = self.superuser_verifier.as_deref().map(Secret::new);
         if verifier.is_some_and(|verifier| !scram::matches_password(&verifier, superuser_password)) {
             fixes.push(
-                "the user postgres has a password: store it with `hacluster secrets set postgres.superuser`, \
-                 or remove it with ALTER ROLE postgres PASSWORD NULL".to_owned(),
+                format!("the user postgres has a password: store it with `{HACLUSTER} secrets set postgres.superuser`, \
+                 or remove it with ALTER ROLE postgres PASSWORD NULL"),
             );
         }
         fixes

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::responses::{ImportOutcome, ImportStatus};
 use super::worker_log::{LOG_COMMAND, last_worker_error};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::host_agent::{agent_command, python_modules};
 use crate::exec::{Operation, OperationOutcome, Provenance, listen_for_stop_signals, wait_for_signals};
@@ -48,7 +49,7 @@ impl<'a> ImportSession<'a> {
         checkout::check(ui, workspace, &reached.ok, UnlistedPolicy::Warn).await?;
         let primary = GroupId::PATRONI.leader_host(&observed.view).ok_or_else(|| {
             Failure::new(Reason::Unsafe, "cannot import: the cluster has no PostgreSQL primary").hint(
-                "check the members with `hacluster status`, or create the cluster with `hacluster apply`",
+                format!("check the members with `{HACLUSTER} status`, or create the cluster with `{HACLUSTER} apply`"),
             )
         })?;
         let agent = start_agent(&workspace.inventory, &reached.ok, &primary).await?;
@@ -118,9 +119,9 @@ impl<'a> ImportSession<'a> {
             self.ui.print_error(&format!("warning: cannot record this run in the history: {error}"));
         }
         match result {
-            Some(Err(failure)) if self.agent.is_lost() => {
-                Err(failure.hint("`hacluster import status` shows the state of the import and the next step"))
-            }
+            Some(Err(failure)) if self.agent.is_lost() => Err(failure.hint(format!(
+                "`{HACLUSTER} import status` shows the state of the import and the next step"
+            ))),
             Some(result) => report(&result?).map(|()| Exit::Clean),
             None => Ok(tokio::select! {
                 () = self.wait_for_cleanup() => Exit::Interrupted,
