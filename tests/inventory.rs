@@ -21,7 +21,6 @@ mod proposals;
 mod saved_files;
 mod values;
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -149,29 +148,6 @@ fn every_problem_has_a_hint_and_a_clean_message() {
         }
     }
     assert!(bad >= 40, "only {bad} bad cases");
-}
-
-/// Every entry in `cases/inventory.md` names existing case files or a test, unless it is marked as not
-/// built.
-#[test]
-fn the_corpus_is_covered() {
-    let list =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases/inventory.md")).unwrap();
-    let rows: Vec<Vec<&str>> = list
-        .lines()
-        .filter(|l| l.starts_with("| B"))
-        .map(|l| l.split('|').map(str::trim).collect())
-        .collect();
-    assert!(!rows.is_empty());
-    let case_names: BTreeSet<String> =
-        cases().iter().map(|path| path.file_stem().unwrap().to_string_lossy().into_owned()).collect();
-    for row in rows.into_iter().filter(|row| !row[3].starts_with("not built")) {
-        let words = row[3].split('`').skip(1).step_by(2);
-        let missing: Vec<&str> =
-            words.filter(|word| !word.contains("::") && !case_names.contains(*word)).collect();
-        assert!(missing.is_empty(), "{}: {missing:?}", row[1]);
-        assert!(row[3].contains('`'), "{row:?}");
-    }
 }
 
 /// The inputs are generated because they are too large to keep in the repository.

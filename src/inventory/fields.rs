@@ -58,34 +58,7 @@ impl<'a, 't> Fields<'a, 't> {
         let path = join_path(&self.path, key);
         let value = self.table.get(key)?;
         self.reader.record_span(&path, value.span());
-        let earlier = self.reader.problems.len();
-        let read = read(value, &path, self.reader);
-        if self.reader.problems.len() > earlier && self.reader.is_reporting() && !self.path.is_empty() {
-            self.translate_value(key, earlier);
-        }
-        read
-    }
-
-    /// If the value of `name` is in the notation of another tool, replaces its problems, which start at the
-    /// index `first`, with one that shows the translation.
-    fn translate_value(&mut self, name: &str, first: usize) {
-        let entries = self.table;
-        let entry = entries.iter().find(|(key, _)| name == key.get_ref());
-        let (Some(entry), Some(key)) = (entry, self.keys.iter().find(|key| key.name == name)) else { return };
-        if !self.is_line(entry) && key.is_collection() {
-            return;
-        }
-        let problem = self.reader.problems[first].clone();
-        let is_corrected = problem.fix.as_ref().is_some_and(|fix| fix.is_exact);
-        let (table, value) = (without_indices(&self.path), to_json(entry.1.get_ref()));
-        let Some(translation) = self.translator(&table, name).rejected_value(key, &value, is_corrected)
-        else {
-            return;
-        };
-        let problem = self.with_translation(problem, entry, &translation);
-        self.reader.problems.truncate(first);
-        self.reader.problems.push(problem);
-        self.proposed.extend(translation.lines.into_iter().map(|line| line.key));
+        read(value, &path, self.reader)
     }
 
     /// Returns the translator for the key `replaced` of this table, whose path without indices is `table`.

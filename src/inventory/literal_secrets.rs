@@ -44,7 +44,7 @@ impl LiteralSecret {
             );
         }
         let known = rules::find(&self.table, &normalize(&self.key));
-        let removal = known.iter().find(|rule| rule.action == "remove" && !rule.is_about_values());
+        let removal = known.iter().find(|rule| rule.action == "remove");
         if let Some(reason) = removal.and_then(|rule| rule.note) {
             return format!("remove the secret and its key: {reason}");
         }

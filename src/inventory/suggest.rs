@@ -74,7 +74,7 @@ pub(super) fn intended_key<'k>(table: &str, word: &str, keys: &'k [Key]) -> Opti
     let own = || keys.iter().map(|key| key.name);
     let name = normalize(word);
     let synonym = || {
-        let mut renames = rules::find(table, &name).into_iter().filter(|rule| !rule.is_about_values());
+        let mut renames = rules::find(table, &name).into_iter();
         renames.find_map(|rule| own().find(|key| *key == rule.action))
     };
     // As in `retention` for `retention_days`.

@@ -25,6 +25,7 @@ mod read;
 mod step_aliases;
 mod step_tables;
 mod unit_files;
+pub(crate) mod yaml;
 pub mod lint;
 pub mod resource;
 pub mod render;

@@ -1,12 +1,13 @@
 //! Tests of the examples, lock files and command lines of release 0.2.0.
 //!
-//! `9009f3a2/inventories` holds its examples, unchanged. `download-urls.txt` lists the URLs that its playbooks
-//! download for them, and `commands.txt` every command, flag, value and variable of its CLI reference.
+//! `9009f3a2/download-urls.txt` lists the URLs that its playbooks download for its
+//! examples, and `commands.txt` every command, flag, value and variable of its CLI reference.
 
 use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::history::inventories;
 use clap::CommandFactory as _;
 use hacluster::cmd::cli::{Cli, upgrade_arguments};
 use hacluster::inventory::alias::Aliases;
@@ -21,9 +22,7 @@ fn fixture(name: &str) -> PathBuf {
 }
 
 pub(super) fn example_names() -> Vec<String> {
-    let entries = fs::read_dir(fixture("inventories")).unwrap();
-    let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-    names.sort();
+    let names: Vec<_> = inventories("9009f3a2").into_keys().collect();
     assert_eq!(names.len(), 9);
     names
 }
@@ -31,8 +30,8 @@ pub(super) fn example_names() -> Vec<String> {
 /// Returns a project with all examples, and a lock file in the release's format with placeholder checksums.
 pub(super) fn project_with_examples() -> TestProject {
     let project = TestProject::new("");
-    for name in example_names() {
-        fs::copy(fixture("inventories").join(&name), project.path().join(name)).unwrap();
+    for (name, text) in inventories("9009f3a2") {
+        write(&project, &name, &text);
     }
     let mut lock =
         "# Written by `hacluster pin`. Keep this file in version control with the inventory.\nversion = 1\n"
@@ -46,8 +45,9 @@ pub(super) fn project_with_examples() -> TestProject {
 
 #[test]
 fn every_example_loads() {
+    let project = project_with_examples();
     for name in example_names() {
-        let loaded = inventory::load(&fixture("inventories").join(name), Catalog::built_in());
+        let loaded = inventory::load(&project.path().join(name), Catalog::built_in());
         loaded.unwrap_or_else(|problems| panic!("{problems}"));
     }
 }

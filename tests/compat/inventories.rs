@@ -1,11 +1,8 @@
 //! Tests that the inventories of earlier releases still load and keep their meaning.
-//!
-//! `RELEASE/inventories` holds the examples and valid test cases of that release, unchanged, and
-//! the TOML blocks of its documentation, each merged into its quick start.
 
 use std::fs;
-use std::path::{Path, PathBuf};
 
+use super::history::inventories;
 use hacluster::facts::Facts;
 use hacluster::inventory::alias::replay;
 use hacluster::inventory::{self, Inventory};
@@ -18,12 +15,8 @@ use serde_json::json;
 
 use crate::cli::{TestProject, VALID_INVENTORY};
 
-fn directory(release: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(release).join("inventories")
-}
-
 fn first_release(name: &str) -> String {
-    fs::read_to_string(directory("d008000").join(name)).unwrap()
+    inventories("d008000").remove(name).unwrap()
 }
 
 fn load(text: &str) -> Inventory {
@@ -53,11 +46,9 @@ fn render(inventory: &Inventory, template: &str) -> String {
 #[test]
 fn every_inventory_loads_and_means_the_same_after_an_upgrade() {
     for release in ["d008000", "112e3be"] {
-        let paths: Vec<PathBuf> =
-            fs::read_dir(directory(release)).unwrap().map(|entry| entry.unwrap().path()).collect();
-        assert!(paths.len() > 20, "{release}");
-        for path in paths {
-            let (name, text) = (path.display().to_string(), fs::read_to_string(&path).unwrap());
+        let files = inventories(release);
+        assert!(files.len() > 20, "{release}");
+        for (name, text) in files {
             let old =
                 inventory::parse(&name, text.as_bytes()).unwrap_or_else(|problems| panic!("{problems}"));
             let upgraded = replay(&text, old.rewrites()).unwrap();
@@ -202,7 +193,7 @@ fn ids_with_a_former_kind_map_to_current_resources() {
 /// A renamed resource that its ledger entry does not map to would be removed and created again.
 #[test]
 fn renames_orphan_nothing_in_the_ledger_of_the_last_release() {
-    let fixture = |name| fs::read_to_string(directory("112e3be").with_file_name(name)).unwrap();
+    let fixture = |name| super::stored::fixture("112e3be", name);
     let (inventory, playbooks) = (load(&fixture("cluster.toml")), playbook::built_in().unwrap());
     let resources = expand(&playbooks, &inventory.context(), &Renderer::new(None, None)).unwrap();
     let stored = Ledger::parse(Some(&format!("{}\n5a17", fixture("ledger.json")))).unwrap();

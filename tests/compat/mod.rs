@@ -2,6 +2,7 @@
 //! its own directory.
 
 mod examples;
+mod history;
 mod json_fields;
 mod namesakes;
 mod offline;

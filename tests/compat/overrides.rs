@@ -1,9 +1,8 @@
 //! Tests of users' copies of the playbooks and templates of earlier releases.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::{fs, io};
 
 use hacluster::inventory::origin::released_line;
 
@@ -23,18 +22,7 @@ const RELEASES: [&str; 4] = ["112e3be", "d008000", "9009f3a2", "c5a994d0"];
 
 /// Returns the text of each playbook and template of a release by its path, from the git history.
 fn files(release: &str) -> BTreeMap<String, String> {
-    let git =
-        Command::new("git").args(["archive", release, "playbooks", "templates"]).current_dir(root()).output();
-    let git = git.unwrap();
-    assert!(git.status.success(), "commit {release} is not in this clone; run `git fetch --unshallow`");
-    let mut files = BTreeMap::new();
-    for mut entry in tar::Archive::new(&git.stdout[..]).entries().unwrap().map(Result::unwrap) {
-        if entry.header().entry_type().is_file() {
-            let path = entry.path().unwrap().display().to_string();
-            files.insert(path, io::read_to_string(&mut entry).unwrap());
-        }
-    }
-    files
+    super::history::released_files(release, &["playbooks", "templates"])
 }
 
 fn with_copies(inventory: &str, release: &str, is_copied: impl Fn(&str) -> bool) -> TestProject {

@@ -16,7 +16,7 @@ use sha2::{Digest as _, Sha256};
 use super::json_fields::{RELEASES, broken_fields};
 use crate::cli::{CliOutput, TestProject, decode_output};
 
-fn fixture(release: &str, name: &str) -> String {
+pub(super) fn fixture(release: &str, name: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(release).join(name);
     fs::read_to_string(path).unwrap()
 }

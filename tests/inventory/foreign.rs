@@ -1,4 +1,4 @@
-//! Tests the hints for the keys and notations of other tools with the cases in `cases/foreign.txt`.
+//! Tests the hints for the keys of other tools with the cases in `cases/foreign.txt`.
 
 use std::fs;
 use std::path::Path;
@@ -80,11 +80,10 @@ fn every_rule_names_an_existing_key() {
             None if tables == ["*"] => (all.clone(), action),
             None => (tables.clone(), action),
         };
-        for assignment in action.split(" or ").flat_map(|one| one.split("; ")) {
-            let name = assignment.split(' ').next().unwrap();
+        for name in action.split(" or ") {
             let is_key = own.iter().flat_map(|table| schema.keys(table)).any(|key| key.name == name);
             let is_table = tables == ["top"] && all.contains(&name);
-            assert!(is_key || is_table || ["remove", "entries", "flags"].contains(&name), "{line}");
+            assert!(is_key || is_table || name == "remove", "{line}");
         }
     }
 }

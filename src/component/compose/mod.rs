@@ -20,7 +20,6 @@ mod service;
 mod shipment;
 mod table;
 mod template;
-mod yaml;
 
 use std::path::{Path, PathBuf};
 

@@ -10,10 +10,10 @@ use super::dotenv;
 use super::interpolation::{Interpolation, Variables};
 use super::problems::{invalid, warning};
 use super::service::{MountSource, Reference, Service};
-use super::yaml::{self, Merge, Node};
 use crate::base::problem::Problem;
 use crate::base::span::{Source, SourceLocation};
 use crate::inventory::nearest;
+use crate::playbook::yaml::{self, Merge, Node};
 
 const TOP_LEVEL_KEYS: [&str; 9] =
     ["services", "volumes", "networks", "configs", "secrets", "include", "name", "version", "models"];

@@ -7,9 +7,9 @@ use std::path::{Component, Path, PathBuf};
 
 use super::interpolation::SECRET;
 use super::problems::invalid;
-use super::yaml::{Merge, Node, Value};
 use crate::base::problem::Problem;
 use crate::base::span::SourceLocation;
+use crate::playbook::yaml::{Merge, Node, Value};
 
 /// A path that a Compose file names.
 #[derive(Debug, Clone)]

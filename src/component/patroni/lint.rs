@@ -2,7 +2,8 @@
 //! of range, inconsistent timeouts and unknown sections.
 
 use crate::playbook::lint::Finding;
-use crate::playbook::lint::yaml::{Node, Value, parse};
+use crate::playbook::lint::yaml::{check_ambiguous_booleans, parse};
+use crate::playbook::yaml::{Node, Value};
 
 const SECTIONS: [&str; 20] = [
     "scope",
@@ -67,7 +68,7 @@ pub(crate) fn check(text: &str) -> Vec<Finding> {
         Ok(tree) => tree,
         Err(finding) => return vec![finding],
     };
-    let mut findings = tree.check_ambiguous_booleans();
+    let mut findings = check_ambiguous_booleans(&tree);
     findings.extend(check_sections(&tree));
     findings.extend(check_integers(&tree));
     findings.extend(check_timeouts(&tree));
@@ -76,7 +77,7 @@ pub(crate) fn check(text: &str) -> Vec<Finding> {
 }
 
 fn check_sections(tree: &Node) -> Vec<Finding> {
-    let Value::Table(sections) = &tree.value else {
+    let Value::Map(sections) = &tree.value else {
         return vec![Finding::new(
             tree.line,
             "the file is not a YAML mapping",
@@ -85,7 +86,7 @@ fn check_sections(tree: &Node) -> Vec<Finding> {
     };
     let unknown = sections.iter().filter(|(key, _)| !SECTIONS.contains(&key.as_str()));
     let mut findings: Vec<Finding> = unknown
-        .map(|(key, node)| {
+        .map(|(key, (_, node))| {
             Finding::new(
                 node.line,
                 format!("unknown Patroni section {key:?}"),
@@ -93,11 +94,11 @@ fn check_sections(tree: &Node) -> Vec<Finding> {
             )
         })
         .collect();
-    let is_missing = |path: &&&str| tree.text(path).is_none_or(|(_, text)| text.is_empty());
+    let is_missing = |path: &&&str| tree.find_text(path).is_none_or(|(_, text)| text.is_empty());
     findings.extend(REQUIRED.iter().filter(is_missing).map(|path| {
         Finding::new(0, format!("{path} is missing"), "add the setting; Patroni requires it to start")
     }));
-    if !DCS_SECTIONS.iter().any(|store| tree.get(store).is_some()) {
+    if !DCS_SECTIONS.iter().any(|store| tree.find(store).is_some()) {
         findings.push(Finding::new(0, "no DCS is configured", "add an etcd3 section with hosts"));
     }
     findings
@@ -105,7 +106,7 @@ fn check_sections(tree: &Node) -> Vec<Finding> {
 
 fn check_integers(tree: &Node) -> Vec<Finding> {
     let check_integer = |(path, min): &(&str, i64)| {
-        let (line, text) = tree.text(path)?;
+        let (line, text) = tree.find_text(path)?;
         let is_invalid = text.parse::<i64>().ok().is_none_or(|number| number < *min);
         is_invalid.then(|| {
             Finding::new(
@@ -121,7 +122,7 @@ fn check_integers(tree: &Node) -> Vec<Finding> {
 /// Checks that the leader can time out twice on the DCS before its lock expires.
 fn check_timeouts(tree: &Node) -> Option<Finding> {
     let number = |name: &str| {
-        let (line, text) = tree.text(&format!("bootstrap.dcs.{name}"))?;
+        let (line, text) = tree.find_text(&format!("bootstrap.dcs.{name}"))?;
         Some((line, text.parse::<u64>().ok()?))
     };
     let ((line, ttl), (_, wait), (_, retry)) =
@@ -140,7 +141,7 @@ fn check_timeouts(tree: &Node) -> Option<Finding> {
 fn check_values(tree: &Node) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, choices) in CHOICES {
-        if let Some((line, text)) = tree.text(path).filter(|(_, text)| !choices.contains(text)) {
+        if let Some((line, text)) = tree.find_text(path).filter(|(_, text)| !choices.contains(text)) {
             findings.push(Finding::new(
                 line,
                 format!("{path} is {text:?}"),
@@ -149,7 +150,7 @@ fn check_values(tree: &Node) -> Vec<Finding> {
         }
     }
     for (one, other) in PAIRS {
-        if let (Some(node), None) = (tree.get(one), tree.get(other)) {
+        if let (Some(node), None) = (tree.find(one), tree.find(other)) {
             findings.push(Finding::new(
                 node.line,
                 format!("{one} is set but {other} is not"),
@@ -166,8 +167,8 @@ fn check_values(tree: &Node) -> Vec<Finding> {
             ));
         }
     }
-    let priority = tree.text("tags.failover_priority").filter(|(_, text)| *text != "0");
-    if let (Some((line, _)), Some((_, "true"))) = (priority, tree.text("tags.nofailover")) {
+    let priority = tree.find_text("tags.failover_priority").filter(|(_, text)| *text != "0");
+    if let (Some((line, _)), Some((_, "true"))) = (priority, tree.find_text("tags.nofailover")) {
         findings.push(Finding::new(
             line,
             "tags.failover_priority contradicts tags.nofailover",

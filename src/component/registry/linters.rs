@@ -10,8 +10,7 @@ pub(super) const ALL: &[Lint] = &[
     Lint::new("keepalived", |text, _| keepalived::lint::check(text)),
     k3s::lint::KUBERNETES,
     Lint::new("nftables", nftables::check),
-    Lint::new("patroni", |text, _| patroni::lint::check(text))
-        .with_values(|text| yaml::parse(text).ok().map(|tree| tree.values())),
+    Lint::new("patroni", |text, _| patroni::lint::check(text)).with_values(yaml::values),
     Lint::new("redis", |text, _| redis::lint::check(text)),
     Lint::new("sshd", sshd::check),
     Lint::new("systemd", |text, _| systemd::check(text)),

@@ -1,4 +1,4 @@
-//! The rules in `rules.txt`, and the matching of their patterns. That file describes the syntax.
+//! The rules in `rules.txt`. That file describes the syntax.
 
 use std::sync::LazyLock;
 
@@ -8,7 +8,6 @@ const TOP_LEVEL: &str = "top";
 pub(in crate::inventory) struct Rule {
     tables: Vec<&'static str>,
     names: Vec<&'static str>,
-    patterns: Vec<&'static str>,
     pub(in crate::inventory) action: &'static str,
     pub(in crate::inventory) note: Option<&'static str>,
 }
@@ -16,16 +15,14 @@ pub(in crate::inventory) struct Rule {
 static RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| {
     let (mut tables, mut rules): (Vec<&str>, Vec<Rule>) = (Vec::new(), Vec::new());
     for line in include_str!("rules.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        let Some((left, right)) = line.split_once(" => ") else {
+        let Some((names, right)) = line.split_once(" => ") else {
             tables = line.trim_matches(['[', ']']).split(' ').collect();
             continue;
         };
-        let (names, patterns) = left.split_once(" = ").unwrap_or((left, ""));
         let (actions, note) = right.split_once(" // ").map_or((right, None), |(to, note)| (to, Some(note)));
         rules.extend(actions.split(" or ").map(|action| Rule {
             tables: tables.clone(),
             names: names.split(' ').collect(),
-            patterns: patterns.split(", ").filter(|pattern| !pattern.is_empty()).collect(),
             action,
             note,
         }));
@@ -56,48 +53,4 @@ pub(in crate::inventory) fn normalize(word: &str) -> String {
         previous = c;
     }
     name
-}
-
-impl Rule {
-    /// Returns true if the rule describes a notation of values. Only such a rule applies to a valid key.
-    pub(in crate::inventory) fn is_about_values(&self) -> bool {
-        !self.patterns.is_empty() || self.action == "entries"
-    }
-
-    /// Returns the parts of `text` that the wildcards stand for, or `None` if no pattern matches.
-    pub(super) fn captures<'t>(&self, text: Option<&'t str>) -> Option<Vec<&'t str>> {
-        if self.patterns.is_empty() {
-            return Some(Vec::new());
-        }
-        self.patterns.iter().find_map(|pattern| match_pattern(pattern, text?))
-    }
-}
-
-fn match_pattern<'t>(pattern: &str, text: &'t str) -> Option<Vec<&'t str>> {
-    let spellings: &[&str] = match pattern {
-        "true" => &["yes", "on", "1", "enabled"],
-        "false" => &["no", "off", "0", "disabled"],
-        _ => &[],
-    };
-    if spellings.iter().any(|word| word.eq_ignore_ascii_case(text)) {
-        return Some(Vec::new());
-    }
-    let mut literals = pattern.split(['*', '#']);
-    let first = literals.next()?;
-    let (_, mut rest) =
-        text.split_at_checked(first.len()).filter(|(start, _)| start.eq_ignore_ascii_case(first))?;
-    let mut captures = Vec::new();
-    for (wildcard, literal) in pattern.matches(['*', '#']).zip(literals) {
-        let (capture, after) = if literal.is_empty() { (rest, "") } else { rest.split_once(literal)? };
-        let is_scheme = capture.ends_with(':') && after.starts_with('/');
-        if capture.is_empty()
-            || is_scheme
-            || (wildcard == "#" && !capture.bytes().all(|byte| byte.is_ascii_digit()))
-        {
-            return None;
-        }
-        captures.push(capture);
-        rest = after;
-    }
-    rest.is_empty().then_some(captures)
 }

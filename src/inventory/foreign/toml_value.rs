@@ -22,10 +22,6 @@ pub(in crate::inventory) fn to_json(value: &DeValue<'_>) -> Json {
     }
 }
 
-pub(super) fn parse(text: &str) -> Option<Json> {
-    DeValue::parse(text).ok().map(|value| to_json(value.get_ref()))
-}
-
 /// Formats a value as TOML on one line.
 pub(super) fn to_toml(value: &Json) -> String {
     match value {

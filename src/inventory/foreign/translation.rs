@@ -61,12 +61,6 @@ impl Translation {
         self
     }
 
-    pub(super) fn append(&mut self, other: Self) {
-        self.lines.extend(other.lines);
-        self.notes.extend(other.notes);
-        self.quality = self.quality.max(other.quality);
-    }
-
     /// Returns true if the translation only changes the name of the key to `key`, and keeps `value`.
     pub(super) fn is_rename(&self, key: &str, value: &str) -> bool {
         self.notes.is_empty() && matches!(&self.lines[..], [line] if line.key == key && line.value == value)

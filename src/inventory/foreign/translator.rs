@@ -1,10 +1,9 @@
-//! Finds the lines that have the meaning of an unknown key or a rejected value.
+//! Finds the lines that have the meaning of an unknown key.
 
-use serde_json::{Map, Value as Json};
+use serde_json::Value as Json;
 
-use super::reshape::reshape;
 use super::rules::{self, Rule, normalize};
-use super::toml_value::{parse, plain_text, to_toml, toml_key};
+use super::toml_value::{plain_text, to_toml, toml_key};
 use super::translation::{Quality, Translation};
 use crate::base::printed_command::HACLUSTER;
 use crate::inventory::example;
@@ -44,21 +43,6 @@ impl Translator<'_> {
         (!is_typo).then_some(found)
     }
 
-    /// Translates a value that `key` rejects. If `is_corrected`, the type has a correction, which is kept
-    /// unless a rule matches or the value is a list.
-    pub(in crate::inventory) fn rejected_value(
-        &self,
-        key: &Key,
-        value: &Json,
-        is_corrected: bool,
-    ) -> Option<Translation> {
-        short_toml(value)?;
-        let converted = || self.reshaped(key, value).or_else(|| self.first_item(key, value));
-        let found = self.by_rules(key.name, value, true);
-        let found = found.or_else(|| if is_corrected && !value.is_array() { None } else { converted() });
-        found.filter(|found| found.quality != Quality::Example)
-    }
-
     /// Proposes the unset key that accepts `value`, and whose name and description match `word` best.
     pub(in crate::inventory) fn closest_key(&self, word: &str, value: &Json) -> Option<Translation> {
         short_toml(value)?;
@@ -96,76 +80,28 @@ impl Translator<'_> {
     fn by_name(&self, name: &str, value: &Json) -> Option<Translation> {
         match self.key(name) {
             Some(key) => self.assign(key, value),
-            None => self.by_rules(name, value, false).or_else(|| self.native(name, value)),
+            None => self.by_rules(name, value).or_else(|| self.native(name, value)),
         }
     }
 
     /// Returns the best translation that the rules for `name` produce.
-    fn by_rules(&self, name: &str, value: &Json, is_valid_key: bool) -> Option<Translation> {
+    fn by_rules(&self, name: &str, value: &Json) -> Option<Translation> {
         let matching = rules::find(self.table, name).into_iter();
-        let matching = matching.filter(|rule| !is_valid_key || rule.is_about_values());
-        matching.filter_map(|rule| self.apply(rule, name, value)).min_by_key(|found| found.quality)
+        matching.filter_map(|rule| self.apply(rule, value)).min_by_key(|found| found.quality)
     }
 
-    fn apply(&self, rule: &Rule, name: &str, value: &Json) -> Option<Translation> {
-        let text = plain_text(value);
-        let captures = rule.captures(text.as_deref())?;
-        let remote = rule.action.strip_prefix('[').and_then(|rest| rest.split_once("] "));
-        let found = match (rule.action, remote) {
-            ("remove", _) => Translation::default(),
-            ("entries", _) => self.entries(name, value.as_object()?)?,
-            ("flags", _) => self.flags(name, text.as_deref()?)?,
-            (action, None) => self.assignments(action, &captures, value)?,
-            (_, Some((table, _))) if table == self.table => return None,
-            (_, Some((table, action))) => {
+    fn apply(&self, rule: &Rule, value: &Json) -> Option<Translation> {
+        let found = match rule.action.strip_prefix('[').and_then(|rest| rest.split_once("] ")) {
+            None if rule.action == "remove" => Translation::default(),
+            None => self.assign(self.key(rule.action)?, value)?,
+            Some((table, _)) if table == self.table => return None,
+            Some((table, name)) => {
                 let keys = self.schema.keys(table);
                 let other = Translator { schema: self.schema, table, keys, written: Vec::new() };
-                other.assignments(action, &captures, value)?.moved_to(&self.schema.bracketed(table))
+                other.assign(other.key(name)?, value)?.moved_to(&self.schema.bracketed(table))
             }
         };
-        Some(found.with_note(rule.note.map(|note| fill(note, &captures))))
-    }
-
-    fn assignments(&self, action: &str, captures: &[&str], value: &Json) -> Option<Translation> {
-        let mut all = Translation::default();
-        for assignment in action.split("; ") {
-            all.append(match assignment.split_once(" = ") {
-                Some((key, template)) => self.fitted(self.key(key)?, &parse(&fill(template, captures))?)?,
-                None => self.assign(self.key(assignment)?, value)?,
-            });
-        }
-        Some(all)
-    }
-
-    /// Translates each entry of the nested table `parent` as a key of this table.
-    fn entries(&self, parent: &str, entries: &Map<String, Json>) -> Option<Translation> {
-        let (mut all, mut left_out) = (Translation::default(), Vec::new());
-        for (word, value) in entries {
-            let name = normalize(word);
-            let found = self.by_rules(&format!("{parent}.{name}"), value, false);
-            let is_new = |found: &Translation| {
-                !found.lines.is_empty()
-                    && found.lines.iter().all(|line| all.lines.iter().all(|earlier| earlier.key != line.key))
-            };
-            match found.or_else(|| self.by_name(&name, value)).filter(is_new) {
-                Some(found) => all.append(found),
-                None => left_out.push(format!("`{parent}.{}`", word.escape_debug())),
-            }
-        }
-        let note = (!left_out.is_empty()).then(|| format!("this leaves out {}", left_out.join(", ")));
-        (!all.lines.is_empty()).then(|| all.with_note(note))
-    }
-
-    /// Translates words such as `CREATEDB,NOLOGIN` to keys that are true or false.
-    fn flags(&self, name: &str, text: &str) -> Option<Translation> {
-        let mut words = Map::new();
-        for word in text.to_lowercase().split([',', ' ']).filter(|word| !word.is_empty()) {
-            words.insert(
-                word.strip_prefix("no").unwrap_or(word).to_owned(),
-                Json::Bool(!word.starts_with("no")),
-            );
-        }
-        self.entries(name, &words)
+        Some(found.with_note(rule.note.map(str::to_owned)))
     }
 
     /// Translates a setting of the service's own configuration file.
@@ -196,14 +132,7 @@ impl Translator<'_> {
 
     /// Sets `key` to the closest form of `value` that it accepts, or else to an example.
     fn assign(&self, key: &Key, value: &Json) -> Option<Translation> {
-        let raw = to_toml(value);
-        if is_accepted(key, &raw) {
-            return Some(self.line(key, &raw));
-        }
-        self.by_rules(key.name, value, true)
-            .or_else(|| self.fitted(key, value))
-            .or_else(|| self.first_item(key, value))
-            .or_else(|| self.example(key))
+        self.fitted(key, value).or_else(|| self.example(key))
     }
 
     /// Sets `key` to `value`, converted to the type of the key.
@@ -216,33 +145,13 @@ impl Translator<'_> {
             let word = toml_string(&plain_text(value)?.to_lowercase());
             return is_accepted(key, &word).then(|| self.line(key, &word));
         }
-        self.reshaped(key, value).or_else(|| {
-            let (fixed, confidence) = (key.repair)(&raw)?;
-            if confidence == Confidence::Exact {
-                return Some(self.line(key, &fixed));
-            }
-            let note = omission(&plain_text(value).unwrap_or_default(), fixed.trim_matches(['[', '"', ']']));
-            Some(self.line(key, &fixed).at_best(Quality::Guess).with_note(note))
-        })
-    }
 
-    fn reshaped(&self, key: &Key, value: &Json) -> Option<Translation> {
-        let raw = to_toml(&reshape(key.name, value)?);
-        is_accepted(key, &raw).then(|| self.line(key, &raw).described(key.summary()))
-    }
-
-    /// Sets a key that takes one value to the first item of a list.
-    fn first_item(&self, key: &Key, value: &Json) -> Option<Translation> {
-        let (first, others) = value.as_array()?.split_first()?;
-        if others.is_empty() || key.is_collection() {
-            return None;
+        let (fixed, confidence) = (key.repair)(&raw)?;
+        if confidence == Confidence::Exact {
+            return Some(self.line(key, &fixed));
         }
-        let others = others.iter().map(to_toml).collect::<Vec<_>>().join(", ");
-        let header = self.schema.bracketed(self.table);
-        let is_rule = header.starts_with("[[") && self.key("name").is_none();
-        let remedy = if is_rule { "repeat the table for" } else { "this leaves out" };
-        let note = format!("each {header} has one `{}`, so {remedy} {others}", key.name);
-        Some(self.assign(key, first)?.with_note(note))
+        let note = omission(&plain_text(value).unwrap_or_default(), fixed.trim_matches(['[', '"', ']']));
+        Some(self.line(key, &fixed).at_best(Quality::Guess).with_note(note))
     }
 
     fn example(&self, key: &Key) -> Option<Translation> {
@@ -277,14 +186,6 @@ fn is_choice(key: &Key) -> bool {
 /// Also checks the choices of a playbook's setting, which its type does not know.
 fn is_accepted(key: &Key, raw: &str) -> bool {
     (key.accepts)(raw) && (!is_choice(key) || key.expects.contains(raw))
-}
-
-/// Replaces `$1`, `$2` and so on with the captures, escaped for a TOML string.
-fn fill(template: &str, captures: &[&str]) -> String {
-    captures.iter().enumerate().fold(template.to_owned(), |text, (index, capture)| {
-        let quoted = toml_string(capture);
-        text.replace(&format!("${}", index + 1), &quoted[1..quoted.len() - 1])
-    })
 }
 
 /// Returns the words of `text` in lower case and without a plural ending.

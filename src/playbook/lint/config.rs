@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::settings;
-use super::yaml::{self, Node, Value};
+use super::yaml;
+use crate::playbook::yaml::{Node, Value};
 
 /// The values of a file by dotted name. A list or a repeated key has several values.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -19,13 +20,13 @@ impl Config {
         let tree = match extension {
             // Parse JSON with the YAML parser, because JSON is a subset of YAML.
             "yaml" | "yml" | "json" => yaml::parse(text).ok()?,
-            "toml" => from_toml(toml::from_str(text).ok()?),
+            "toml" => yaml::parse(&flow_yaml(&toml::from_str(text).ok()?)).ok()?,
             _ => return Self::from_ini(text),
         };
         let mut config = Self::default();
         config.collect("", &tree);
         // A file that consists of a single scalar or a list has no named settings to compare.
-        Some(config).filter(|_| matches!(tree.value, Value::Table(_)))
+        Some(config).filter(|_| tree.is_map())
     }
 
     /// Parses `name = value` lines, with or without `[sections]`.
@@ -51,13 +52,13 @@ impl Config {
 
     fn collect(&mut self, path: &str, node: &Node) {
         match &node.value {
-            Value::Table(table) if !table.is_empty() => {
-                for (key, node) in table {
+            Value::Map(table) if !table.is_empty() => {
+                for (key, (_, node)) in table {
                     self.collect(&join_path(path, key), node);
                 }
             }
             Value::List(list) if !list.is_empty() => {
-                self.0.insert(format!("{path}[]"), list.iter().map(format_node).collect());
+                self.0.insert(format!("{path}[]"), list.iter().map(|item| format_node(item)).collect());
             }
             _ => {
                 self.0.insert(path.to_owned(), vec![format_node(node)]);
@@ -83,27 +84,31 @@ fn join_path(path: &str, name: &str) -> String {
     if path.is_empty() { quote_key(name) } else { format!("{path}.{}", quote_key(name)) }
 }
 
-/// Formats a node on one line, except for multi-line strings. Quotes distinguish strings from numbers.
-fn format_node(node: &Node) -> String {
-    match &node.value {
-        Value::Scalar { text, plain: true } => text.clone(),
-        Value::Scalar { text, .. } => format!("\"{text}\""),
-        Value::List(list) => format!("[{}]", list.iter().map(format_node).collect::<Vec<_>>().join(", ")),
-        Value::Table(table) => {
-            let pair = |(key, node): &(String, Node)| format!("{}: {}", quote_key(key), format_node(node));
-            format!("{{{}}}", table.iter().map(pair).collect::<Vec<_>>().join(", "))
+fn flow_yaml(value: &toml::Value) -> String {
+    let quoted = |text: &str| serde_json::Value::from(text).to_string();
+    let entry = |(key, value): (&String, _)| format!("{}: {}, ", quoted(key), flow_yaml(value));
+    match value {
+        toml::Value::Table(table) => format!("{{{}}}", table.iter().map(entry).collect::<String>()),
+        toml::Value::Array(items) => {
+            format!("[{}]", items.iter().map(flow_yaml).collect::<Vec<_>>().join(", "))
         }
+        toml::Value::String(text) => quoted(text),
+        other => other.to_string(),
     }
 }
 
-fn from_toml(value: toml::Value) -> Node {
-    let value = match value {
-        toml::Value::Table(table) => {
-            Value::Table(table.into_iter().map(|(key, value)| (key, from_toml(value))).collect())
+/// Formats a node on one line, except for multi-line strings. Quotes distinguish strings from numbers.
+fn format_node(node: &Node) -> String {
+    match &node.value {
+        Value::Null => String::new(),
+        Value::Text(text) if node.is_plain => text.clone(),
+        Value::Text(text) => format!("\"{text}\""),
+        Value::List(list) => {
+            format!("[{}]", list.iter().map(|item| format_node(item)).collect::<Vec<_>>().join(", "))
         }
-        toml::Value::Array(list) => Value::List(list.into_iter().map(from_toml).collect()),
-        toml::Value::String(text) => Value::Scalar { text, plain: false },
-        other => Value::Scalar { text: other.to_string(), plain: true },
-    };
-    Node { line: 0, value }
+        Value::Map(_) => {
+            let pair = |(key, _, node)| format!("{}: {}", quote_key(key), format_node(node));
+            format!("{{{}}}", node.entries().into_iter().map(pair).collect::<Vec<_>>().join(", "))
+        }
+    }
 }

@@ -5,6 +5,7 @@
 # Prints the root certificate of the certificates that Pebble issues.
 set -eu
 DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends pebble bind9 curl </dev/null >&2
+chmod 0640 /etc/bind/named.conf
 cat >/etc/bind/named.conf <<END
 options { directory "/var/cache/bind"; recursion no; dnssec-validation no; listen-on-v6 { none; }; };
 key "acme" { algorithm hmac-sha256; secret "$TSIG"; };

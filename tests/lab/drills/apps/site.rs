@@ -59,7 +59,12 @@ impl Site {
     pub fn prepare(&self, stage: &mut Stage) -> Result {
         private_registry::start(stage)?;
         self.push_images(stage)?;
-        let mut text = read(&repository_root().join(self.file))?;
+        let mut text = if self.file.contains(':') {
+            let root = repository_root().display().to_string();
+            stage.lab.in_network(seconds(30), &["git", "-C", &root, "show", self.file]).run()?.ok()?.stdout
+        } else {
+            read(&repository_root().join(self.file))?
+        };
         if self.file.starts_with("inventories/") {
             text = super::example::reduce(&text).replace("registry.example.org", private_registry::HOST);
         }

@@ -10,7 +10,7 @@ use crate::private_registry::HOST;
 use crate::stage::Stage;
 
 const SITE: Site = Site {
-    file: "tests/compat/9009f3a2/inventories/two-servers.toml",
+    file: "9009f3a2:inventories/two-servers.toml",
     owner: "inlock",
     host_name: "inlock.example",
     ..TWO_SERVERS

@@ -1,4 +1,7 @@
-//! YAML as Compose reads it: with anchors, merge keys, several documents, and the tags `!reset` and `!override`.
+//! A YAML tree with source locations.
+//!
+//! [`parse`] reads YAML as Compose does: with anchors, merge keys, several documents, and the tags `!reset` and
+//! `!override`. [`parse_strictly`] accepts only what all parsers read in the same way.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +10,6 @@ use std::sync::Arc;
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Tag};
 
-use super::problems::invalid;
 use crate::base::problem::Problem;
 use crate::base::span::{Source, SourceLocation, line_indices};
 
@@ -16,7 +18,7 @@ const MAX_DEPTH: usize = 64;
 const MAX_REPAIRS: usize = 200;
 
 #[derive(Debug)]
-pub(super) enum Value {
+pub(crate) enum Value {
     Null,
     Text(String),
     List(Vec<Rc<Node>>),
@@ -28,7 +30,7 @@ type Entries = BTreeMap<String, (SourceLocation, Rc<Node>)>;
 
 /// The way in which a value combines with that of an earlier file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Merge {
+pub(crate) enum Merge {
     Extend,
     Override,
     Reset,
@@ -36,39 +38,77 @@ pub(super) enum Merge {
 
 /// A value. Aliases share it, so they cannot multiply the size of a document.
 #[derive(Debug)]
-pub(super) struct Node {
-    pub(super) value: Value,
-    pub(super) at: SourceLocation,
-    pub(super) merge: Merge,
+pub(crate) struct Node {
+    pub(crate) value: Value,
+    pub(crate) at: SourceLocation,
+    pub(crate) line: usize,
+    /// Whether the value is a scalar without quotes.
+    pub(crate) is_plain: bool,
+    pub(crate) merge: Merge,
     height: usize,
 }
 
 impl Node {
-    pub(super) fn text(&self) -> Option<&str> {
+    pub(crate) fn text(&self) -> Option<&str> {
         if let Value::Text(text) = &self.value { Some(text) } else { None }
     }
 
-    pub(super) fn is_map(&self) -> bool {
+    pub(crate) fn is_map(&self) -> bool {
         matches!(self.value, Value::Map(_))
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<&Self> {
+    pub(crate) fn get(&self, key: &str) -> Option<&Self> {
         let Value::Map(entries) = &self.value else { return None };
         entries.get(key).map(|(_, node)| &**node)
     }
 
-    pub(super) fn text_of(&self, key: &str) -> Option<&str> {
+    pub(crate) fn text_of(&self, key: &str) -> Option<&str> {
         self.get(key)?.text()
     }
 
+    /// Returns the node at a dotted path.
+    pub(crate) fn find(&self, path: &str) -> Option<&Self> {
+        path.split('.').try_fold(self, |node, name| match &node.value {
+            Value::List(items) => items.get(name.parse::<usize>().ok()?).map(|item| &**item),
+            _ => node.get(name),
+        })
+    }
+
+    /// Returns the line and the text of the scalar at a dotted path.
+    pub(crate) fn find_text(&self, path: &str) -> Option<(usize, &str)> {
+        self.find(path).and_then(|node| Some((node.line, node.text()?)))
+    }
+
+    /// Returns all scalars as (dotted path, line, text, whether the scalar is unquoted), in the order of their lines.
+    pub(crate) fn scalars(&self) -> Vec<(String, usize, &str, bool)> {
+        let (mut scalars, mut pending) = (Vec::new(), vec![(String::new(), self)]);
+        while let Some((path, node)) = pending.pop() {
+            let child = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
+            match &node.value {
+                Value::Null => {}
+                Value::Text(text) => scalars.push((path, node.line, text.as_str(), node.is_plain)),
+                Value::List(items) => {
+                    pending.extend(
+                        items.iter().enumerate().rev().map(|(at, item)| (child(&at.to_string()), &**item)),
+                    );
+                }
+                Value::Map(entries) => {
+                    pending.extend(entries.iter().rev().map(|(key, (_, item))| (child(key), &**item)));
+                }
+            }
+        }
+        scalars.sort_by_key(|(_, line, ..)| *line);
+        scalars
+    }
+
     /// Returns the keys of a mapping, each with its location and value.
-    pub(super) fn entries(&self) -> Vec<(&str, &SourceLocation, &Self)> {
+    pub(crate) fn entries(&self) -> Vec<(&str, &SourceLocation, &Self)> {
         let Value::Map(entries) = &self.value else { return Vec::new() };
         entries.iter().map(|(key, (at, node))| (key.as_str(), at, &**node)).collect()
     }
 
     /// Returns the items of a list. Any other value, except null, counts as a list of one item.
-    pub(super) fn items(&self) -> Vec<&Self> {
+    pub(crate) fn items(&self) -> Vec<&Self> {
         match &self.value {
             Value::Null => Vec::new(),
             Value::List(items) => items.iter().map(|item| &**item).collect(),
@@ -81,16 +121,41 @@ impl Node {
 type Substitute<'a> = &'a mut dyn FnMut(&str, &SourceLocation) -> String;
 
 /// Returns the documents of `source` that are not empty. `substitute` receives each value, but no key.
-pub(super) fn parse(source: &Arc<Source>, substitute: Substitute<'_>) -> Result<Vec<Rc<Node>>, Problem> {
+pub(crate) fn parse(source: &Arc<Source>, substitute: Substitute<'_>) -> Result<Vec<Rc<Node>>, Problem> {
     let lines = Lines { source, lines: line_indices(&source.text).collect() };
     let events = read_events(&source.text).map_err(|error| lines.syntax_error(&error))?;
-    let mut builder = Builder { lines, events: events.into_iter(), anchors: BTreeMap::new(), substitute };
+    let mut builder =
+        Builder { lines, events: events.into_iter(), anchors: BTreeMap::new(), substitute, is_strict: false };
     let mut documents = Vec::new();
     while builder.events.len() > 0 {
         documents.push(builder.node(0)?);
     }
     documents.retain(|document| !matches!(document.value, Value::Null));
     Ok(documents)
+}
+
+/// Returns the only document of `source`, or `None` if it is empty. Aliases are refused, and null stays text.
+pub(crate) fn parse_strictly(source: &Arc<Source>) -> Result<Option<Rc<Node>>, Problem> {
+    let lines = Lines { source, lines: line_indices(&source.text).collect() };
+    let events = read_strictly(&source.text).map_err(|error| {
+        invalid(&lines.locate(error.marker(), ""), format!("invalid YAML: {}", error.info()))
+            .help("check the preceding value; if it contains a quote or colon, use the `tojson` filter")
+    })?;
+    let substitute: Substitute<'_> = &mut |text, _| text.to_owned();
+    let mut builder =
+        Builder { lines, events: events.into_iter(), anchors: BTreeMap::new(), substitute, is_strict: true };
+    let document = (builder.events.len() > 0).then(|| builder.node(0)).transpose()?;
+    match builder.events.next() {
+        None => Ok(document),
+        Some((_, marker)) => {
+            Err(invalid(&builder.lines.locate(&marker, ""), "unexpected second YAML document")
+                .help("remove the --- line"))
+        }
+    }
+}
+
+fn invalid(at: &SourceLocation, message: impl Into<String>) -> Problem {
+    Problem::error(&at.source, "HAC-E440", at.span.clone(), message)
 }
 
 type Events = Vec<(Event<'static>, Marker)>;
@@ -219,6 +284,7 @@ struct Builder<'a, 's> {
     events: std::vec::IntoIter<(Event<'static>, Marker)>,
     anchors: BTreeMap<usize, Rc<Node>>,
     substitute: Substitute<'s>,
+    is_strict: bool,
 }
 
 impl Builder<'_, '_> {
@@ -226,18 +292,18 @@ impl Builder<'_, '_> {
         let (event, marker) = self.events.next().unwrap_or((Event::Nothing, Marker::default()));
         let at = self.lines.locate(&marker, if let Event::Scalar(text, ..) = &event { text } else { "" });
         let too_deep = || invalid(&at, "the YAML is nested too deeply").help("reduce the nesting");
+        let is_plain = matches!(event, Event::Scalar(_, ScalarStyle::Plain, ..));
         let (value, anchor, tag) = match event {
             _ if depth > MAX_DEPTH => return Err(too_deep()),
-            Event::Scalar(text, ScalarStyle::Plain, anchor, tag) if matches!(&*text, "" | "~" | "null") => {
+            Event::Scalar(text, ScalarStyle::Plain, anchor, tag)
+                if !self.is_strict && matches!(&*text, "" | "~" | "null") =>
+            {
                 (Value::Null, anchor, tag)
             }
             Event::Scalar(text, _, anchor, tag) => (Value::Text((self.substitute)(&text, &at)), anchor, tag),
             Event::SequenceStart(anchor, tag) => (self.list(depth)?, anchor, tag),
             Event::MappingStart(anchor, tag) => (Value::Map(self.mapping(depth)?), anchor, tag),
-            Event::Alias(anchor) => {
-                let cycle = || invalid(&at, "the alias is inside its own anchor").help("remove the alias");
-                return self.anchors.get(&anchor).cloned().ok_or_else(cycle);
-            }
+            Event::Alias(anchor) => return self.alias(anchor, &at),
             _ => (Value::Null, 0, None),
         };
         let height = match &value {
@@ -253,9 +319,19 @@ impl Builder<'_, '_> {
             Some("override") => Merge::Override,
             _ => Merge::Extend,
         };
-        let node = Rc::new(Node { value, at, merge, height: height.unwrap_or(0) });
+        let node =
+            Rc::new(Node { value, at, line: marker.line(), is_plain, merge, height: height.unwrap_or(0) });
         self.anchors.insert(anchor, Rc::clone(&node));
         Ok(node)
+    }
+
+    fn alias(&self, anchor: usize, at: &SourceLocation) -> Result<Rc<Node>, Problem> {
+        if self.is_strict {
+            let help = "replace the YAML alias with the value that it refers to";
+            return Err(invalid(at, "YAML aliases are not supported").help(help));
+        }
+        let cycle = || invalid(at, "the alias is inside its own anchor").help("remove the alias");
+        self.anchors.get(&anchor).cloned().ok_or_else(cycle)
     }
 
     /// Consumes the end of the current list or mapping, if that is the next event.
