@@ -35,8 +35,7 @@ fn check_object(line_offset: usize, document: &str) -> Vec<Finding> {
         Ok(tree) => tree,
         Err(finding) => return vec![Finding { line: finding.line + line_offset, ..finding }],
     };
-    let values = tree.values();
-    let is_missing = |key: &&str| !values.contains_key(*key);
+    let is_missing = |key: &&str| tree.find_text(key).is_none();
     let finding = |key: &str| {
         let hint = "add the field, and separate objects with a --- line";
         Finding::new(tree.line + line_offset, format!("the object has no {key}"), hint)

@@ -26,6 +26,7 @@ mod cgroup_v2;
 mod leased_hosts;
 mod real_kernel;
 mod scenario;
+mod checks;
 mod clients;
 mod components;
 mod confirmation;
@@ -257,6 +258,7 @@ const OTHERS: &[&[Drill]] = &[
     public_certificate::DRILLS,
     quorum_lost::DRILLS,
     reachability::DRILLS,
+    checks::DRILLS,
     readonly::DRILLS,
     rebuilt::DRILLS,
     recovery::DRILLS,
