@@ -16,8 +16,13 @@ pub mod plan;
 pub mod transport;
 pub mod exec;
 pub mod report;
+pub mod project;
 pub mod workspace;
+pub mod connection;
 pub mod component;
+pub mod pipeline;
+pub mod health;
+pub mod outage;
 pub mod cmd;
 
 // The test harness has no `main` of ours.

@@ -75,8 +75,7 @@ fn every_module_is_listed_in_lib_rs() {
 fn only_reports_and_commands_print() {
     let prints = ["println!", "print!(", "eprint", "io::stdout", "io::stderr", "stdout()", "stderr()"];
     for (name, text) in sources() {
-        let is_shared = ["cmd/pipeline/", "cmd/preflight/"].iter().any(|dir| name.starts_with(dir));
-        if matches!(layer_of_path(&name), "report" | "cmd" | "main") && !is_shared {
+        if matches!(layer_of_path(&name), "report" | "cmd" | "main") {
             continue;
         }
         let code = non_test_code(&text);
@@ -90,30 +89,31 @@ fn only_reports_and_commands_print() {
 #[test]
 fn read_only_commands_hold_no_writable_connection() {
     for (name, text) in sources() {
-        if matches!(layer_of_path(&name), "workspace" | "component" | "cmd")
-            && !matches!(
-                name.as_str(),
-                "cmd/apply/mod.rs"
-                    | "cmd/app/container.rs"
-                    | "component/app/image/delivery.rs"
-                    | "component/app/image/engine.rs"
-                    | "cmd/backup/tasks.rs"
-                    | "cmd/data/mod.rs"
-                    | "workspace/connection/unlocked_hosts.rs"
-                    | "cmd/node/remove.rs"
-                    | "cmd/patch/mod.rs"
-                    | "cmd/upgrade/mod.rs"
-                    | "workspace/connection/checkout.rs"
-                    | "workspace/connection/connect.rs"
-                    | "workspace/connection/host_agent.rs"
-                    | "component/alertmanager/operations.rs"
-                    | "component/pgbackrest/operations/recovery_agent.rs"
-                    | "component/pgbackrest/operations/listing.rs"
-                    | "component/pgbackrest/operations/newest_backup.rs"
-                    | "component/pgbackrest/operations/session.rs"
-                    | "component/postgres/operations/import/session.rs"
-            )
-            && !name.contains("tests")
+        if matches!(
+            layer_of_path(&name),
+            "project" | "workspace" | "connection" | "component" | "pipeline" | "health" | "outage" | "cmd"
+        ) && !matches!(
+            name.as_str(),
+            "cmd/apply/mod.rs"
+                | "cmd/app/container.rs"
+                | "component/app/image/delivery.rs"
+                | "component/app/image/engine.rs"
+                | "cmd/backup/tasks.rs"
+                | "cmd/data/mod.rs"
+                | "connection/unlocked_hosts.rs"
+                | "cmd/node/remove.rs"
+                | "cmd/patch/mod.rs"
+                | "cmd/upgrade/mod.rs"
+                | "connection/checkout.rs"
+                | "connection/connect.rs"
+                | "connection/host_agent.rs"
+                | "component/alertmanager/operations.rs"
+                | "component/pgbackrest/operations/recovery_agent.rs"
+                | "component/pgbackrest/operations/listing.rs"
+                | "component/pgbackrest/operations/newest_backup.rs"
+                | "component/pgbackrest/operations/session.rs"
+                | "component/postgres/operations/import/session.rs"
+        ) && !name.contains("tests")
         {
             let mut code = non_test_code(&text).lines().filter(|line| !line.trim_start().starts_with("//"));
             assert!(!code.any(|line| line.contains("Connection")), "{name} names a connection");
@@ -124,7 +124,7 @@ fn read_only_commands_hold_no_writable_connection() {
 /// `checkout::lock_cluster` also compares the inventory with the cluster's members and its last applied commit.
 #[test]
 fn commands_lock_the_cluster_through_the_checkout_check() {
-    let allowed = ["workspace/connection/checkout.rs", "workspace/connection/unlocked_hosts.rs"];
+    let allowed = ["connection/checkout.rs", "connection/unlocked_hosts.rs"];
     for (name, text) in sources() {
         let is_exempt =
             allowed.contains(&name.as_str()) || name.contains("tests") || name.starts_with("exec/");

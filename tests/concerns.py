@@ -27,7 +27,7 @@ INTEGRATION_TESTS = {
     r"^src/cmd/": "cli:: completions::",
     r"^(Cargo\.|build\.rs|src/(main|lib)\.rs)": "cli:: compat::stored::",
     r"^src/(base|secrets)/": "properties::",
-    r"^src/transport/|^src/workspace/": "ssh:: team::",
+    r"^src/(connection|project|transport|workspace)/": "ssh:: team::",
     r"^src/report/": "error_messages:: properties::output::",
     r"^tests/compat/": "compat::",
     r"^tests/playbooks/alert": "playbooks::alerts::",
@@ -50,7 +50,8 @@ COMMAND_DRILLS = {
 }
 # The drills for a change to the engine, or to the lab's own code.
 ENGINE_DRILLS = ("apply-fresh-hosts", "second-apply", "drift-file", "unreachable-host", "rolling-restart-for-setting")
-ENGINE_PATHS = r"^src/(base|exec|facts|plan|playbook|transport|workspace|cmd/(apply|pipeline|plan|preflight))\b"
+ENGINE_PATHS = r"^src/(base|connection|exec|facts|pipeline|plan|playbook|project|transport|workspace)/"
+ENGINE_PATHS += r"|^src/cmd/(apply|plan)\b"
 ENGINE_PATHS += r"|^tests/lab/(lab|lib/.*|\w+\.rs)$"
 
 
@@ -130,7 +131,8 @@ def unit_tests(paths, _commit):
         parts = Path(path).with_suffix("").parts
         if parts[0] == "src" and len(parts) > 2:
             filters.add("::".join(parts[1:3] if parts[1] in ("cmd", "component") else parts[1:2]) + "::")
-            filters.update(["cmd::tests::"] if parts[1] in ("cmd", "plan", "report", "workspace") else [])
+            layers = ("cmd", "connection", "health", "pipeline", "plan", "project", "report", "workspace")
+            filters.update(["cmd::tests::"] if parts[1] in layers else [])
     return sorted(filters)
 
 

@@ -12,17 +12,17 @@ use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
 use crate::component::alertmanager::facts::{AlertList, FiringAlert, ROLE, Silence, list_query};
 use crate::component::alertmanager::operations::MonitoringNodes;
+use crate::connection::connect;
 use crate::facts::Needs;
 use crate::inventory::nearest;
 use crate::playbook::Playbook;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// The longest silence: a year.
 const MAX_SILENCE_MINUTES: u32 = 366 * 24 * 60;

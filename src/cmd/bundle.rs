@@ -16,12 +16,12 @@ use crate::component::k3s::images::{ARCHITECTURES, Images, image_archive_name};
 use crate::inventory::product::k3s::pinned_images::{digest_reference, is_digest_reference};
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::{Kind, PinnedFile};
+use crate::project::bundle_dir::BUNDLE_DIR;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::bundle_dir::BUNDLE_DIR;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Download files and container images for air-gapped nodes.
 ///
@@ -86,7 +86,7 @@ impl BundleArtifact {
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &BundleArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
-    crate::workspace::version_pins::check_locked(&workspace)?;
+    crate::workspace::checks::version_pins::check_locked(&workspace, &workspace.resources)?;
     let dir = args.dir.clone().unwrap_or_else(|| globals.file.with_file_name(BUNDLE_DIR));
     let failed =
         |error: std::io::Error| Failure::new(Reason::Internal, format!("{}: {error}", dir.display()));

@@ -6,16 +6,16 @@ use clap::Args;
 use super::apply::{self, Consent};
 use super::consent;
 use crate::cmd::apply::args::ApplyArgs;
-use crate::cmd::pipeline::snapshot::{SnapshotOptions, managed_host_names};
 use crate::cmd::runtime::block_on;
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::connect;
+use crate::pipeline::snapshot::{SnapshotOptions, managed_host_names};
 use crate::plan::{PlanPermissions, Selection};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::{self, UnlistedPolicy};
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Uninstall the cluster from all nodes, keeping data and backups.
 ///

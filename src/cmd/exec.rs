@@ -12,14 +12,15 @@ use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
 use crate::component::app::operations::{Application, Streams};
+use crate::connection::connect;
 use crate::plan::{Selection, Selector};
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Output;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{Workspace, tolerant_load};
+use crate::workspace::tolerant_load;
 
 /// Run a command as root on all nodes in parallel.
 ///
@@ -84,10 +85,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
 }
 
 /// Returns the hosts that can run the command, and the script for them.
-fn hosts_and_script<'w>(
-    workspace: &'w Workspace,
-    args: &ExecArgs,
-) -> Result<(Vec<&'w str>, String), Failure> {
+fn hosts_and_script<'w>(cluster: &'w Cluster, args: &ExecArgs) -> Result<(Vec<&'w str>, String), Failure> {
     let command = match (&args.command[..], &args.app) {
         ([text], None) => text.clone(),
         ([text], Some(_)) => words(["sh", "-c", text]),
@@ -95,9 +93,9 @@ fn hosts_and_script<'w>(
     };
     let Some(name) = &args.app else {
         // As in a login shell, the wrappers of programs such as etcdctl take precedence.
-        return Ok((workspace.host_names(), format!("PATH=/usr/local/sbin:/usr/local/bin:$PATH\n{command}")));
+        return Ok((cluster.host_names(), format!("PATH=/usr/local/sbin:/usr/local/bin:$PATH\n{command}")));
     };
-    let app = Application::find(workspace, name)?;
+    let app = Application::find(cluster, name)?;
     let script = app.exec_command(Streams::None, &command);
     Ok((app.nodes, script))
 }

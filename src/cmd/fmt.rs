@@ -14,11 +14,12 @@ use crate::base::span::Source;
 use crate::inventory::alias::{Aliases, replay};
 use crate::inventory::{Catalog, Inventory, examine, format_inventory};
 use crate::playbook::render::Renderer;
+use crate::project::options::Globals;
+use crate::project::user_files;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
+use crate::workspace::deprecations;
 use crate::workspace::deprecations::{playbook_upgrade, variable_uses, variable_warnings};
-use crate::workspace::options::Globals;
-use crate::workspace::{deprecations, user_files};
 
 /// Format the inventory.
 ///

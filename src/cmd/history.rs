@@ -5,13 +5,13 @@ use clap::Args;
 
 use crate::exec::{Operation, OperationOutcome, PastRun, Provenance, operations};
 use crate::plan::ledger::flatten;
+use crate::project::options::Globals;
+use crate::project::state_dir::{inventory_state_dir, recorded_runs};
 use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::flatten::changed_values;
-use crate::workspace::options::Globals;
-use crate::workspace::state_dir::{inventory_state_dir, recorded_runs};
 use crate::workspace::tolerant_load;
 
 /// List this machine's past runs with their changes and failures.

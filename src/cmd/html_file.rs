@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::base::plain_file;
-use crate::cmd::pipeline::saved;
+use crate::pipeline::saved;
 use crate::report::error::{Failure, Reason};
 use crate::report::markup::PAGE_PREFIX;
 

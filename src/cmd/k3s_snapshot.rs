@@ -6,22 +6,23 @@ use clap::{Args, Subcommand};
 use super::{apply, consent};
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
-use crate::cmd::pipeline::snapshot::reachability_exit;
 use crate::cmd::runtime::block_on;
 use crate::component::k3s::operations::restore::SnapshotRestore;
 use crate::component::k3s::operations::snapshots::{
     LIST_QUERY, SnapshotFile, find_snapshot, parse_snapshots,
 };
+use crate::connection::{checkout, connect};
 use crate::facts::Needs;
+use crate::pipeline::snapshot::reachability_exit;
+use crate::project::cluster::Cluster;
+use crate::project::options::{Globals, SelectArgs};
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::{checkout, connect};
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::{Globals, SelectArgs};
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// List and restore the etcd snapshots of Kubernetes.
 #[derive(Debug, Subcommand)]
@@ -57,7 +58,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &K3sSnapshotCommand) -> R
     };
     // The restore itself needs no secrets, but it must not begin unless `apply` can follow.
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;
-    crate::workspace::overrides::check(&workspace)?;
+    crate::workspace::checks::overrides::check(&workspace)?;
     block_on(restore(ui, &workspace, args))??;
     let select = SelectArgs { target: vec!["k3s".to_owned()], ..SelectArgs::default() };
     let rejoin = ApplyArgs { auto_approve: true, no_diff: true, select, ..ApplyArgs::default() };
@@ -67,10 +68,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &K3sSnapshotCommand) -> R
 }
 
 /// Returns the names of the K3s servers, or an error if there are none.
-fn server_names(workspace: &Workspace) -> Result<Vec<&str>, Failure> {
-    let names = workspace.names_with_role("k3s");
+fn server_names(cluster: &Cluster) -> Result<Vec<&str>, Failure> {
+    let names = cluster.names_with_role("k3s");
     if names.is_empty() {
-        let message = format!("Kubernetes is not configured in {}", workspace.file.display());
+        let message = format!("Kubernetes is not configured in {}", cluster.file.display());
         return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable it"));
     }
     Ok(names)

@@ -11,16 +11,16 @@ use crate::base::replace::replace_file;
 use crate::cmd::runtime::block_on;
 use crate::component::k3s::kubeconfig::{PATH, for_remote_use};
 use crate::component::k3s::operations::kubectl;
+use crate::connection::connect;
 use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
 use crate::inventory::Inventory;
 use crate::plan::ObservedState;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Print an admin kubeconfig for the Kubernetes cluster.
 ///

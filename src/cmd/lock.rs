@@ -3,16 +3,16 @@
 
 use clap::Subcommand;
 
-use crate::cmd::pipeline::snapshot::reachability_exit;
 use crate::cmd::runtime::block_on;
+use crate::connection::connect;
 use crate::facts::Needs;
-use crate::plan::{ObservedState, UnreachableKind};
+use crate::pipeline::snapshot::reachability_exit;
+use crate::plan::UnreachableKind;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure};
 use crate::report::lock as lock_report;
 use crate::report::ui::Ui;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
 
 /// Inspect the locks that runs hold on the nodes.
@@ -42,15 +42,4 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<E
         }
     }
     Ok(reachability_exit(&observed))
-}
-
-/// Describes the first host on which a run holds the lock or has left a step running.
-pub(super) fn run_in_progress(observed: &ObservedState) -> Option<String> {
-    observed.facts.iter().find_map(|(host, facts)| match (&facts.identity.holder, &facts.identity.running) {
-        (Some(holder), _) => Some(format!("{host} ({holder})")),
-        (None, Some(running)) => {
-            Some(format!("{host} (run {} was interrupted and left {running} running)", running.run))
-        }
-        (None, None) => None,
-    })
 }

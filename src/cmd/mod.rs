@@ -1,4 +1,4 @@
-//! The commands, and the code that they share.
+//! The commands.
 //!
 //! [`main`] parses the command line and dispatches to the command's module. A typical command loads a
 //! `Workspace` from the local files, connects to the nodes inside `block_on`, and prints through `Ui`. It
@@ -33,7 +33,6 @@ mod leader;
 mod lock;
 mod logs;
 mod node;
-mod outage;
 mod output;
 mod patch;
 mod pin;
@@ -52,8 +51,6 @@ mod status;
 mod upgrade;
 mod validate;
 pub mod cli;
-mod preflight;
-mod pipeline;
 
 #[cfg(test)]
 pub(crate) mod tests;
@@ -66,10 +63,10 @@ use crate::base::problem::Problem;
 use crate::cmd::cli::{Cli, Command, is_json_requested, upgrade_arguments};
 use crate::cmd::node::args::NodeCommand;
 use crate::inventory::alias::Aliases;
+use crate::project::options::Globals;
 use crate::report::debug_log;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::{Ui, UiOptions};
-use crate::workspace::options::Globals;
 
 /// Parses the arguments and runs the command.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
@@ -104,10 +101,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     for warning in cli::environment::warnings(variables) {
         ui.note(&warning);
     }
-    let result = match (
-        crate::workspace::connection::local_files::check_identity_exists(&cli.globals),
-        &cli.command,
-    ) {
+    let result = match (crate::connection::local_files::check_identity_exists(&cli.globals), &cli.command) {
         (Ok(()), _) => run(&ui, &cli),
         (Err(failure), Command::DriftCheck(args)) => drift::fail(&ui, &cli.globals, args, failure),
         (Err(failure), _) => Err(failure),

@@ -6,13 +6,13 @@ use crate::base::printed_command::HACLUSTER;
 use crate::base::wildcard;
 use crate::inventory::nearest;
 use crate::playbook::expand::Output;
+use crate::project::options::Globals;
+use crate::project::secrets_access::{SecretsAccess, load_secrets};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::outputs::{self, OutputRow, Shown};
 use crate::report::ui::Ui;
 use crate::secrets::CA_SECRET_NAME;
-use crate::workspace::options::Globals;
 use crate::workspace::outputs::{OutputRenderer, sorted_outputs};
-use crate::workspace::secrets_access::{SecretsAccess, load_secrets};
 use crate::workspace::{Workspace, tolerant_load};
 
 /// Print endpoints, connection URLs and the CA certificate.

@@ -13,13 +13,13 @@ use crate::base::plain_file::MAX_FILE_BYTES;
 use crate::base::problem::Problems;
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::{Kind, PinnedFile, is_sha256};
+use crate::project::lock_file::{LockFile, LockedFile};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::lock_file::{LockFile, LockedFile};
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Record the checksums of the declared versions in cluster.lock.
 ///

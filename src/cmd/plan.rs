@@ -7,18 +7,18 @@ use clap::Args;
 
 use super::{html_file, validate};
 use crate::base::printed_command::HACLUSTER;
-use crate::cmd::pipeline::describe::PlanReportBuilder;
-use crate::cmd::pipeline::snapshot::SnapshotOptions;
-use crate::cmd::pipeline::{ownership, saved, snapshot};
 use crate::cmd::runtime::block_on_this_thread;
+use crate::connection::connect;
+use crate::pipeline::describe::PlanReportBuilder;
+use crate::pipeline::snapshot::SnapshotOptions;
+use crate::pipeline::{ownership, saved, snapshot};
+use crate::project::options::{AllowArgs, Globals, SelectArgs};
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure};
 use crate::report::plan::PlanReport;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::options::{AllowArgs, Globals, SelectArgs};
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Show the changes that `apply` would make, and why.
 ///
@@ -67,7 +67,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let selection = workspace.select_with_aliases(ui, &args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
     let options = SnapshotOptions { diff, allowed, selection };
-    crate::workspace::overrides::check(&workspace)?;
+    crate::workspace::checks::overrides::check(&workspace)?;
     workspace.check_inputs()?;
     validate::warn(ui, &workspace)?;
     validate::suggest_tuning(ui, &workspace.inventory);

@@ -6,11 +6,12 @@ use super::ssh;
 use crate::base::shell::words;
 use crate::component::pgbackrest::Instance;
 use crate::inventory::Host;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{Workspace, tolerant_load};
+use crate::workspace::tolerant_load;
 
 /// Open psql on the primary as the superuser.
 ///
@@ -50,11 +51,11 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PsqlArgs) -> Result<Exit, F
     Err(ssh::exec_as_root(ui, &workspace, &host.name, &remote_command(&instance, &args.arguments)))
 }
 
-pub(super) fn find_instance(workspace: &Workspace, component: Option<&str>) -> Result<Instance, Failure> {
+pub(super) fn find_instance(cluster: &Cluster, component: Option<&str>) -> Result<Instance, Failure> {
     let name = component.unwrap_or("postgres");
     let name_of = |instance: &Instance| instance.component().unwrap_or("postgres");
-    let mut instances = Instance::all(&workspace.inventory);
-    instances.retain(|instance| workspace.hosts.iter().any(|host| instance.runs_on(host)));
+    let mut instances = Instance::all(&cluster.inventory);
+    instances.retain(|instance| cluster.hosts.iter().any(|host| instance.runs_on(host)));
     let names = instances.iter().map(name_of).collect::<Vec<_>>().join(", ");
     instances.into_iter().find(|instance| name_of(instance) == name).ok_or_else(|| {
         let failure =

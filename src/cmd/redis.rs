@@ -7,15 +7,16 @@ use super::consent;
 use crate::cmd::runtime::block_on;
 use crate::component::redis::config::standby_pair;
 use crate::component::redis::operations::promotion::{Method, Promotion};
+use crate::connection::{checkout, connect};
 use crate::facts::Needs;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::{checkout, connect};
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Change the primary of a Redis that has a standby.
 #[derive(Debug, Subcommand)]
@@ -56,13 +57,13 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &RedisCommand) -> Result<
 }
 
 /// Returns the name of the Redis node other than `target`.
-fn find_peer(workspace: &Workspace, target: &str) -> Result<String, Failure> {
-    match standby_pair(&workspace.inventory) {
+fn find_peer(cluster: &Cluster, target: &str) -> Result<String, Failure> {
+    match standby_pair(&cluster.inventory) {
         Some([one, peer] | [peer, one]) if one == target => Ok(peer),
         Some(pair) => Err(Failure::new(Reason::Usage, format!("{target} is not a Redis node"))
             .hint(format!("name {}", pair.join(" or ")))),
         None => {
-            Err(Failure::new(Reason::Usage, format!("Redis has no standby in {}", workspace.file.display()))
+            Err(Failure::new(Reason::Usage, format!("Redis has no standby in {}", cluster.file.display()))
                 .hint("this command requires `standby = true` in [redis]; [sentinel] fails over by itself"))
         }
     }

@@ -11,20 +11,20 @@ use serde_json::json;
 
 use crate::cmd::runtime::block_on;
 use crate::component::registry::functions::SIZED_SETTINGS;
+use crate::connection::connect;
 use crate::exec::now;
 use crate::facts::{Facts, Needs, probe_body};
 use crate::inventory::product::postgres::sizing::NodeSizing;
 use crate::playbook::expand::{Resource, needs};
 use crate::playbook::render::{RenderError, Renderer};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::sanitize::sanitize_text;
 use crate::report::ui::Ui;
 use crate::secrets::Secrets;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
 use crate::workspace::preview::{describe_placeholder_facts, placeholder_facts};
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Render a template for one node, with secrets redacted.
 ///

@@ -8,12 +8,12 @@ use crate::base::replace::replace_file;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::exec::PastRun;
 use crate::inventory::Inventory;
+use crate::project::options::Globals;
+use crate::project::state_dir::recorded_runs;
+use crate::project::user_files;
 use crate::report::diff::unified;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
-use crate::workspace::state_dir::recorded_runs;
-use crate::workspace::user_files;
 
 /// Undo the last apply, or return to an earlier run's inventory.
 ///

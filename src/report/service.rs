@@ -58,3 +58,21 @@ impl ServiceStatus {
         lines
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_component_has_one_line_even_if_its_units_are_not_adjacent() {
+        let services = [("a", "n1"), ("b", "n1"), ("a", "n2")].map(|(component, host)| ServiceStatus {
+            component: component.to_owned(),
+            host: host.to_owned(),
+            unit: String::new(),
+            health: Health::Healthy,
+            state: String::new(),
+            has_timed_out: false,
+        });
+        assert_eq!(ServiceStatus::summary_lines(&services, 1), ["a 2 of 2 healthy", "b 1 of 1 healthy"]);
+    }
+}

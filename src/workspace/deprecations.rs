@@ -18,10 +18,10 @@ use crate::inventory::alias::{
 };
 use crate::plan::renames::Renames;
 use crate::plan::{Selection, matches_resource};
+use crate::project::options::SelectArgs;
 use crate::report::error::Failure;
 use crate::report::sanitize::sanitize_text;
 use crate::report::ui::Ui;
-use crate::workspace::options::SelectArgs;
 
 /// Prints one warning line, unless `--quiet` is set.
 pub(crate) fn print(ui: &Ui, line: &str) {

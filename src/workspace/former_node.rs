@@ -9,13 +9,14 @@ use std::net::Ipv4Addr;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
-use super::{Workspace, secrets_access};
+use super::Workspace;
 use crate::inventory::host::{FormerNode, Host, former_node};
 use crate::plan::ObservedState;
 use crate::plan::graph::Graph;
 use crate::plan::ledger::Ledger;
 use crate::playbook::expand::{expand, expand_stores};
 use crate::playbook::group::GroupId;
+use crate::project::secrets_access;
 use crate::report::error::Failure;
 
 impl Workspace {
@@ -43,8 +44,8 @@ impl Workspace {
         let mut hosts: Vec<Host> =
             self.hosts.iter().map(|host| self.without_new_members(host, observed)).collect();
         hosts.push(former_node(&self.inventory, node, hosts.len()));
-        self.inventory = self.inventory.with_hosts(hosts);
-        self.hosts = self.inventory.hosts();
+        self.cluster.inventory = self.inventory.with_hosts(hosts);
+        self.cluster.hosts = self.inventory.hosts();
         let context = secrets_access::template_context(&self.inventory, self.secrets.as_deref());
         self.resources = expand(&self.playbooks, &context, &self.renderer)?;
         self.stores = expand_stores(&self.playbooks, &context, &self.renderer)?;

@@ -2,9 +2,9 @@
 
 use std::io;
 
-use super::Workspace;
-use super::state_dir::inventory_state_dir;
 use crate::exec::{Operation, OperationOutcome, Provenance};
+use crate::project::cluster::Cluster;
+use crate::project::state_dir::inventory_state_dir;
 use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 
@@ -21,9 +21,9 @@ pub(crate) struct HistoryEntry {
 impl HistoryEntry {
     /// Records the start of `command`, whose text must not contain secrets. Call this after the
     /// confirmation and before the first change.
-    pub(crate) fn start(ui: &Ui, workspace: &Workspace, command: impl Into<String>) -> Self {
-        let (state, provenance) = (inventory_state_dir(&workspace.file), Provenance::detect(&workspace.file));
-        let operation = Operation::start(&state, workspace.name(), command.into(), provenance);
+    pub(crate) fn start(ui: &Ui, cluster: &Cluster, command: impl Into<String>) -> Self {
+        let (state, provenance) = (inventory_state_dir(&cluster.file), Provenance::detect(&cluster.file));
+        let operation = Operation::start(&state, cluster.name(), command.into(), provenance);
         Self { ui: ui.clone(), operation: operation.inspect_err(|error| warn(ui, error)).ok() }
     }
 

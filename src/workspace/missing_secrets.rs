@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Workspace, external_secrets, recovery_key, secrets_access};
+use super::Workspace;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{Problem, Problems};
 use crate::exec::now;
@@ -19,6 +19,7 @@ use crate::plan::ObservedState;
 use crate::plan::ledger::Ledger;
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::Kind;
+use crate::project::{external_secrets, recovery_key, secrets_access};
 use crate::report::debug_log;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;

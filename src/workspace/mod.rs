@@ -1,67 +1,49 @@
-//! The local state that a command starts from. Nothing here connects to a node.
+//! The loaded configuration that a command starts from. Nothing here connects to a node.
 //!
 //! `Workspace` holds the inventory, playbooks, templates and secrets, and the resources expanded from them.
 //! `tolerant_load` builds it for commands that must work although part of the inventory is invalid.
-//! The other modules locate the user's files, check overrides and deprecated names, and generate missing
-//! secrets. Secrets are written only by `plan`, `apply` and the `secrets` commands.
+//! Secrets are written only by `plan`, `apply` and the `secrets` commands.
 
-pub(crate) mod alert_settings;
-pub(crate) mod build;
-pub(crate) mod bundle_dir;
-pub(crate) mod cluster_files;
+pub(crate) mod checks;
 pub(crate) mod deprecations;
-pub(crate) mod external_secrets;
 pub(crate) mod flatten;
 pub(crate) mod former_node;
 pub(crate) mod history_entry;
-pub(crate) mod limits;
-pub mod local_inputs;
-pub(crate) mod lock_file;
 pub(crate) mod missing_secrets;
-mod namesakes;
-mod named_template;
-pub(crate) mod operator_key;
 pub(crate) mod outputs;
-pub(crate) mod overrides;
 pub(crate) mod preview;
-pub(crate) mod recovery_key;
-pub(crate) mod secrets_access;
-pub(crate) mod state_dir;
-mod store_checks;
 pub(crate) mod tolerant_load;
-mod unused_secrets;
-pub(crate) mod user_files;
 pub(crate) mod user_playbooks;
-pub(crate) mod version_pins;
-pub(crate) mod options;
-pub mod connection;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::base::builtin::SourceFiles;
 use crate::base::problem::{Problem, Problems};
-use crate::inventory::{self, Host, Inventory, InventoryDraft, VirtualRouter};
+use crate::inventory::{self, Inventory, InventoryDraft};
 use crate::plan::graph::{ComponentSummary, Graph};
 use crate::plan::{Planner, Selection, Selector};
 use crate::playbook::expand::{Resource, Store, expand, expand_stores};
 use crate::playbook::render::Renderer;
 use crate::playbook::{self, Playbook};
-use crate::report::error::{Failure, Reason};
+use crate::project::build::{Build, SourceAccess};
+use crate::project::cluster::Cluster;
+use crate::project::options::{Globals, SelectArgs};
+use crate::project::secrets_access::{SecretsAccess, SecretsAtStart, load_secrets};
+use crate::project::{local_inputs, secrets_access, user_files};
+use crate::report::error::Failure;
 use crate::secrets::redact::SecretMask;
 use crate::secrets::{ExternalValues, Secrets, SecretsStore};
 use crate::transport::SudoPassword;
-use crate::workspace::options::{Globals, SelectArgs};
-use build::{Build, SourceAccess};
+use checks::{alert_settings, limits, named_template, namesakes, version_pins};
 use flatten::flatten_inventory;
-use secrets_access::{SecretsAccess, SecretsAtStart, load_secrets};
 
 /// The inventory, playbooks, templates and secrets, and the resource graph built from them.
 #[derive(Debug)]
 pub(crate) struct Workspace {
-    pub(crate) inventory: Inventory,
-    pub(crate) hosts: Vec<Host>,
+    pub(crate) cluster: Cluster,
     pub(crate) playbooks: Vec<Playbook>,
     pub(crate) playbook_files: SourceFiles,
     pub(crate) resources: Vec<Resource>,
@@ -76,7 +58,6 @@ pub(crate) struct Workspace {
     pub(crate) store: SecretsStore,
     /// The reason why existing secrets were not loaded.
     pub(crate) secrets_unavailable: Option<String>,
-    pub(crate) file: PathBuf,
     /// Whether the workspace was prepared for the `destroy` command.
     pub(crate) is_destroying: bool,
     /// Whether the command may store generated secrets and pin host keys.
@@ -88,6 +69,15 @@ pub(crate) struct Workspace {
     pub(crate) printed_warnings: Mutex<BTreeSet<String>>,
     external_secrets: ExternalValues,
     templates: Option<PathBuf>,
+}
+
+/// A function that needs only the inventory and its nodes takes a `&Cluster`, to which a `&Workspace` coerces.
+impl Deref for Workspace {
+    type Target = Cluster;
+
+    fn deref(&self) -> &Cluster {
+        &self.cluster
+    }
 }
 
 impl Workspace {
@@ -184,8 +174,7 @@ impl Workspace {
         store: SecretsStore,
     ) -> Result<Self, Failure> {
         Ok(Self {
-            hosts: inventory.hosts(),
-            file,
+            cluster: Cluster { file, hosts: inventory.hosts(), inventory },
             graph: Graph::build(&[], &[])?,
             playbooks: Vec::new(),
             playbook_files: SourceFiles::new(),
@@ -204,7 +193,6 @@ impl Workspace {
             sudo_password: OnceLock::new(),
             printed_warnings: Mutex::default(),
             templates: None,
-            inventory,
         })
     }
 
@@ -236,7 +224,7 @@ impl Workspace {
 
     /// Fails if a checksum is not pinned, or if the source of an application is needed and cannot be read.
     pub(crate) fn check_inputs(&self) -> Result<(), Problems> {
-        version_pins::check_locked(self)?;
+        version_pins::check_locked(self, &self.resources)?;
         Problems::check(Build::problems(&self.builds)).map(drop)
     }
 
@@ -254,51 +242,13 @@ impl Workspace {
         Renderer::new(self.templates.as_deref(), secrets)
     }
 
-    pub(crate) fn name(&self) -> &str {
-        &self.inventory.cluster.name
-    }
-
-    pub(crate) fn host_names(&self) -> Vec<&str> {
-        self.hosts.iter().map(|host| host.name.as_str()).collect()
-    }
-
-    pub(crate) fn names_with_role(&self, role: &str) -> Vec<&str> {
-        self.hosts.iter().filter(|host| host.has(role)).map(|host| host.name.as_str()).collect()
-    }
-
     pub(crate) fn secrets_path(&self) -> PathBuf {
         self.store.path().to_owned()
-    }
-
-    /// Returns the database VIP, if any node runs keepalived.
-    pub(crate) fn vip(&self) -> Option<String> {
-        let routers = self.virtual_routers();
-        routers.iter().find(|router| router.name == "database").map(|router| router.address.to_string())
-    }
-
-    /// Returns the VIPs, or an empty list if no node runs keepalived.
-    pub(crate) fn virtual_routers(&self) -> Vec<VirtualRouter> {
-        let has_keepalived = self.hosts.iter().any(|host| host.has("keepalived"));
-        self.inventory.virtual_routers().into_iter().filter(|_| has_keepalived).collect()
     }
 
     /// Returns the inventory as flat keys and values, the form stored in ledgers.
     pub(crate) fn flat_inventory(&self) -> BTreeMap<String, String> {
         flatten_inventory(&self.inventory)
-    }
-
-    /// Fails if any of `names` is not a node of the inventory.
-    pub(crate) fn check_hosts<'n>(&self, names: impl IntoIterator<Item = &'n String>) -> Result<(), Failure> {
-        for name in names {
-            if !self.hosts.iter().any(|host| &host.name == name) {
-                let known = self.host_names();
-                let message = format!("node {name} is not in {}", self.file.display());
-                return Err(
-                    Failure::new(Reason::Usage, message).hint(format!("known nodes: {}", known.join(", ")))
-                );
-            }
-        }
-        Ok(())
     }
 
     /// Builds the selection from the flags, and fails on an unknown node. Resource patterns are checked
@@ -370,7 +320,7 @@ fn check_pins(inventory: &Inventory, resources: &[Resource], problems: &mut Vec<
 /// Reports the errors of the data stores, unless there are other problems already.
 fn check_stores(inventory: &Inventory, stores: &[Store], problems: &mut Vec<Problem>) {
     if problems.is_empty() {
-        problems.extend(store_checks::errors(inventory, stores));
+        problems.extend(checks::stores::errors(inventory, stores));
     }
 }
 

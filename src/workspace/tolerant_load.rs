@@ -4,14 +4,15 @@
 //! error in such a setting stops `plan` and `apply`, but must not stop an operator during an
 //! outage. These commands skip the setting with a warning.
 
-use super::build::SourceAccess;
-use super::secrets_access::SecretsAccess;
-use super::{Workspace, deprecations, user_files};
+use super::{Workspace, deprecations};
 use crate::base::problem::{Problem, Problems, Severity};
 use crate::inventory::{self, Inventory, formerly_ignored_setting};
+use crate::project::build::SourceAccess;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
+use crate::project::user_files;
 use crate::report::error::Failure;
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
 
 const CODE: &str = "HAC-W128";
 

@@ -1,6 +1,7 @@
 //! Notes and warnings about custom playbooks: overrides, patches, and playbooks that match no node.
 
-use super::{Workspace, namesakes, overrides};
+use super::Workspace;
+use super::checks::{namesakes, overrides};
 use crate::base::problem::Problem;
 use crate::playbook::Playbook;
 
@@ -21,7 +22,8 @@ impl Workspace {
         let warnings = warnings.chain(overrides::outdated_copies(self)).chain(self.missing_backup_warning());
         let warnings = warnings.chain(self.unused_secret_warnings());
         let warnings = warnings.chain(namesakes::warnings(&self.inventory, &self.playbooks));
-        let warnings = warnings.chain(super::local_inputs::warnings(&self.renderer, &self.resources));
+        let warnings =
+            warnings.chain(crate::project::local_inputs::warnings(&self.renderer, &self.resources));
         warnings.filter(|warning| !self.inventory.acknowledges(warning)).collect()
     }
 

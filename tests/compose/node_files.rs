@@ -12,7 +12,7 @@ use hacluster::playbook::expand::{Resource, expand};
 use hacluster::playbook::render::Renderer;
 use hacluster::playbook::resource::{Change, Kind, Script};
 use hacluster::playbook::{self, LocalInputs};
-use hacluster::workspace::local_inputs;
+use hacluster::project::local_inputs;
 
 use super::{MAIN, cluster, service, table, write};
 

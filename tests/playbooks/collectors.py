@@ -4,6 +4,8 @@ import contextlib
 import io
 import json
 import os
+import ssl
+import subprocess
 import unittest
 from collections.abc import Callable
 from typing import Any
@@ -95,6 +97,18 @@ class Jobs(unittest.TestCase):
             job = {"Id": "a", "ActiveState": state, "Result": "success", "InactiveEnterTimestampMonotonic": ended_at}
             with mock.patch.object(node, "show", side_effect=[[timer], [job]]):
                 self.assertIn(f'unfinished{{unit="a"}} {expected}.0', printed_by(lambda: node.emit_units(["a.timer"])))
+
+
+class Certificates(unittest.TestCase):
+    def test_the_expiry_of_the_first_certificate_is_the_one_that_openssl_reads(self) -> None:
+        issue = ["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=a", "-keyout", "-", "-days"]
+        # A date after 2049 has another encoding.
+        pems = [subprocess.run([*issue, days], capture_output=True, check=True).stdout for days in ("3", "20000")]
+        for chain in (pems[0] + pems[1], pems[1] + pems[0]):
+            end = subprocess.check_output(["openssl", "x509", "-noout", "-enddate"], input=chain).decode()
+            self.assertEqual(node.expiry_of(chain), ssl.cert_time_to_seconds(end.strip().removeprefix("notAfter=")))
+        for damaged in (b"", b"text", b"-----BEGIN CERTIFICATE-----\nA"):
+            self.assertIsNone(node.expiry_of(damaged))
 
 
 unittest.main()

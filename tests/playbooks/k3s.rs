@@ -24,7 +24,7 @@ fn k3s_cluster(from: &str, to: &str) -> Cluster {
 /// Returns whether the assertion `id` passes on a host whose root directory is `root`.
 fn assertion_passes(cluster: &Cluster, id: &str, root: &tempfile::TempDir) -> bool {
     let Kind::Assert(assertion) = cluster.resolved_kind(id, |_| ()) else { panic!("{id} is not an assert") };
-    let mut check = assertion.check.clone();
+    let mut check = assertion.check.to_string();
     let paths = ["/usr/local/bin", "/etc/rancher", "/etc/resolv.conf", "/run/systemd", "/var/lib/rancher"];
     for path in paths.into_iter().chain(["/sys/fs", "/proc/cgroups"]) {
         check = check.replace(path, &format!("{}{path}", root.path().display()));

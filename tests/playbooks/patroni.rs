@@ -202,7 +202,8 @@ fn patroni_settings_trigger_only_reloads() {
     let cluster = Cluster::lab();
     for resource in cluster.resources.iter().filter(|r| r.playbook == "patroni") {
         for (unit, action) in &resource.notifies {
-            let notification = (unit.as_str(), action.action_name());
+            let notification =
+                (unit.as_str(), action.action().map(hacluster::playbook::resource::ServiceAction::name));
             assert_eq!(notification, ("patroni.service", Some("reload")), "{}", resource.id);
         }
     }

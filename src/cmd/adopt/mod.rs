@@ -9,30 +9,32 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{apply, consent, status};
+use super::{apply, consent};
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
-use crate::cmd::pipeline::ownership;
-use crate::cmd::pipeline::snapshot::SnapshotOptions;
 use crate::cmd::runtime::block_on;
 use crate::component::patroni::dynamic_config::PatroniConfig;
 use crate::component::patroni::operations::adopt;
 use crate::component::patroni::operations::existing_cluster::ExistingCluster;
 use crate::component::patroni::operations::standalone::server::StandaloneServer;
+use crate::connection::checkout::UnlistedPolicy;
+use crate::connection::connect;
+use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::facts::Facts;
 use crate::facts::services::postgres::PostgresServer;
+use crate::health;
 use crate::inventory::Inventory;
+use crate::pipeline::ownership;
+use crate::pipeline::snapshot::SnapshotOptions;
 use crate::plan::graph::Graph;
+use crate::project::cluster::Cluster;
+use crate::project::options::{AllowArgs, Globals, SelectArgs};
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::secret::Secret;
 use crate::secrets::{Secrets, scram};
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::UnlistedPolicy;
-use crate::workspace::connection::connect;
-use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
-use crate::workspace::options::{AllowArgs, Globals, SelectArgs};
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// The resources that are applied only after the old Patroni has stopped, because they conflict with it or
 /// affect its etcd.
@@ -52,8 +54,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;
-    crate::workspace::overrides::check(&workspace)?;
-    crate::workspace::version_pins::check_locked(&workspace)?;
+    crate::workspace::checks::overrides::check(&workspace)?;
+    crate::workspace::checks::version_pins::check_locked(&workspace, &workspace.resources)?;
     let standalone = block_on(async {
         StandaloneServer::find(&connect_for_adoption(ui, &workspace).await?, &workspace).await
     })??;
@@ -196,7 +198,7 @@ fn missing_secrets() -> Failure {
 /// Connects to all hosts. The connections close when the async runtime that opened them ends.
 async fn connect_for_adoption(ui: &Ui, workspace: &Workspace) -> Result<UnlockedHosts, Failure> {
     let (reached, _) =
-        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+        connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)).await?;
     // A member that is not adopted yet may have another name and address than its node.
     UnlockedHosts::new(ui, workspace, reached.ok, "adopt", UnlistedPolicy::Warn).await
 }
@@ -247,11 +249,11 @@ fn role_verifiers(
 }
 
 /// Returns the Patroni configuration for connecting to etcd.
-fn dcs_config(workspace: &Workspace, secrets: &Secrets, leader: &str) -> Value {
+fn dcs_config(cluster: &Cluster, secrets: &Secrets, leader: &str) -> Value {
     json!({
-        "scope": workspace.name(), "namespace": "/hac/", "name": leader, "ttl": 30, "loop_wait": 10, "retry_timeout": 10,
+        "scope": cluster.name(), "namespace": "/hac/", "name": leader, "ttl": 30, "loop_wait": 10, "retry_timeout": 10,
         "etcd3": {
-            "hosts": workspace.inventory.context()["computed"]["etcd_endpoints"], "protocol": "https",
+            "hosts": cluster.inventory.context()["computed"]["etcd_endpoints"], "protocol": "https",
             "cacert": "/etc/patroni/tls/ca.crt", "cert": "/etc/patroni/tls/patroni.crt",
             "key": "/etc/patroni/tls/patroni.key", "username": "patroni",
             "password": secrets.get("etcd.patroni").map(Secret::expose),

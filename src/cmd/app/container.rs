@@ -9,6 +9,8 @@ use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
 use crate::cmd::ssh;
 use crate::component::app::operations::{Application, Streams};
+use crate::connection::checkout::{UnlistedPolicy, lock_cluster_with};
+use crate::connection::connect;
 use crate::exec::{DetachedStep, HostResults};
 use crate::inventory::declaration::constraints::Runtime;
 use crate::playbook::resource::Script;
@@ -17,8 +19,6 @@ use crate::report::ui::Ui;
 use crate::secrets::Secrets;
 use crate::transport::Connection;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::{UnlistedPolicy, lock_cluster_with};
-use crate::workspace::connection::connect;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 

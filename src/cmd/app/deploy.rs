@@ -16,15 +16,15 @@ use crate::cmd::{apply, node};
 use crate::component::app::image::tags::{self, TagState, tagged};
 use crate::component::app::operations::Application;
 use crate::component::app::releases::previous_image;
+use crate::connection::connect;
 use crate::inventory::Inventory;
 use crate::inventory::product::app::{DockerApp, built_in_apps};
 use crate::inventory::tables::DeclaredTable;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn deploy(ui: &Ui, globals: &Globals, args: &DeployArgs) -> Result<Exit, Failure> {
     let secrets_access = if args.version.is_some() { SecretsAccess::Skip } else { SecretsAccess::IfReadable };
@@ -88,7 +88,7 @@ async fn current_build_of_tag(ui: &Ui, workspace: &Workspace, name: &str) -> Res
     tags::add_needs(workspace, &mut needs);
     let names: Vec<&str> = needs.keys().map(String::as_str).collect();
     let (reached, observed) = connect::connect_and_observe(ui, workspace, &names, &needs).await?;
-    let (state, image) = (TagState::read(app, workspace, &observed.facts), app.table.text("image"));
+    let (state, image) = (TagState::read(app, &workspace.hosts, &observed.facts), app.table.text("image"));
     let any_node = || observed.facts.keys().next().filter(|_| image.contains('@'));
     let Some(node) = state.digests.first().map(|(_, node)| node).or_else(any_node) else { return Ok(None) };
     let digest = tags::resolve(workspace, app, node, &connect::probers_for(&reached).ok).await;

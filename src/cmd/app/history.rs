@@ -10,15 +10,15 @@ use crate::cmd::runtime::block_on;
 use crate::component::app::operations::Application;
 use crate::component::app::releases::{self, Release};
 use crate::component::pgbackrest::cluster_zone;
+use crate::connection::connect;
 use crate::facts::Needs;
 use crate::inventory::declaration::constraints::Runtime;
+use crate::project::state_dir::recorded_runs;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::sanitize::sanitize_line;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::state_dir::recorded_runs;
 
 /// The releases of one application.
 #[derive(Debug, Default)]

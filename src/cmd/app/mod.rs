@@ -11,10 +11,10 @@ mod history;
 use super::logs;
 use crate::component::app::operations::Application;
 use crate::inventory::declaration::constraints::Runtime;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
 use args::AppCommand;
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::workspace::options::{AllowArgs, SelectArgs};
+use crate::project::options::{AllowArgs, SelectArgs};
 
 /// Show the plan, ask for confirmation and make the changes.
 ///

@@ -11,13 +11,14 @@ use crate::base::shell::quote;
 use crate::cmd::hosts;
 use crate::cmd::hosts::args::TrustArgs;
 use crate::cmd::runtime::block_on;
+use crate::connection::connect;
 use crate::inventory::Host;
 use crate::inventory::product::proxmox::Guest;
 use crate::plan::{Selection, Selector, UnmatchedPattern, UnreachableKind};
+use crate::project::cluster::Cluster;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 
 const FINGERPRINT_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -80,10 +81,10 @@ impl MissingGuests {
 }
 
 impl GuestNode {
-    fn all(workspace: &Workspace) -> Vec<Self> {
-        let inventory = &workspace.inventory;
+    fn all(cluster: &Cluster) -> Vec<Self> {
+        let inventory = &cluster.inventory;
         let key = format!("{}/machine/etc/ssh/ssh_host_ed25519_key.pub", inventory.truenas.dataset);
-        let nas = workspace.hosts.iter().find(|host| host.is_truenas()).map(|truenas| Self {
+        let nas = cluster.hosts.iter().find(|host| host.is_truenas()).map(|truenas| Self {
             name: inventory.truenas.name.to_string(),
             hypervisor: truenas.name.clone(),
             fingerprint_command: format!("ssh-keygen -lf {}", quote(&key)),

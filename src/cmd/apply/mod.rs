@@ -11,25 +11,27 @@ use std::time::Instant;
 
 use super::{consent, plan, validate};
 use crate::cmd::apply::args::ApplyArgs;
-use crate::cmd::pipeline::describe::PlanReportBuilder;
-use crate::cmd::pipeline::snapshot::{PlanSnapshot, SnapshotOptions};
-use crate::cmd::pipeline::{likely_causes, ownership, recorded_pins, saved, snapshot};
-use crate::cmd::preflight::checks;
 use crate::cmd::runtime::block_on;
 use crate::component::app::image::delivery::ImageDelivery;
+use crate::connection::{connect, source_location};
 use crate::exec::{Apply, EventSink, Provenance, RunSummary};
+use crate::pipeline::describe::PlanReportBuilder;
+use crate::pipeline::preflight::checks;
+use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions};
+use crate::pipeline::{likely_causes, ownership, recorded_pins, saved, snapshot};
 use crate::plan::{SavedPlan, Selection};
 use crate::playbook::expand::Resource;
+use crate::project::bundle_dir;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
+use crate::project::state_dir::inventory_state_dir;
 use crate::report::component_progress::ComponentProgress;
 use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
 use crate::transport::Connection;
-use crate::workspace::connection::{connect, source_location};
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::state_dir::inventory_state_dir;
-use crate::workspace::{Workspace, bundle_dir, limits};
+use crate::workspace::Workspace;
+use crate::workspace::checks::limits;
 use guests::MissingGuests;
 
 /// A callback that asks the user for confirmation before any change. Its argument describes the data that
@@ -43,7 +45,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         Some(saved) => Selection::saved(saved.ids()),
         None => workspace.select_with_aliases(ui, &args.select)?,
     };
-    crate::workspace::overrides::check(&workspace)?;
+    crate::workspace::checks::overrides::check(&workspace)?;
     workspace.check_inputs()?;
     validate::warn(ui, &workspace)?;
     if let Some(saved) = &saved {

@@ -1,15 +1,15 @@
 //! Holds a rotation of secrets back until every region that shares them has been applied.
 
 use crate::base::shell::quote;
-use crate::cmd::pipeline::snapshot::{SnapshotOptions, managed_host_names, take_snapshot};
 use crate::cmd::runtime::block_on;
+use crate::connection::connect;
 use crate::inventory::product::dr::other_regions;
+use crate::pipeline::snapshot::{SnapshotOptions, managed_host_names, take_snapshot};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::Failure;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Returns whether a rotation must wait for another region, and prints the next command if so.
 pub(super) fn waits_for_other_region(ui: &Ui, globals: &Globals, workspace: &Workspace) -> bool {

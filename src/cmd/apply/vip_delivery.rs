@@ -7,16 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use crate::base::printed_command::{HACLUSTER, static_message};
-use crate::cmd::status::reachability::{self, endpoint};
 use crate::component::ingress;
+use crate::connection::connect;
 use crate::exec::HostResults;
 use crate::facts::Needs;
+use crate::health::reachability::{self, endpoint};
+use crate::inventory::Inventory;
 use crate::playbook::expand::needs;
 use crate::report::endpoint::EndpointStatus;
 use crate::report::error::{Failure, Reason};
 use crate::transport::Prober;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 
 /// The time that a VIP gets to arrive, because the run may just have moved it.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -41,7 +42,7 @@ pub(super) async fn check(workspace: &Workspace, reached: &HostResults<Prober>) 
             return Ok(());
         }
         if started.elapsed() > ARRIVAL_TIMEOUT {
-            return Err(undelivered_error(workspace, &undelivered));
+            return Err(undelivered_error(&workspace.inventory, &undelivered));
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
@@ -60,7 +61,7 @@ fn holder_needs(workspace: &Workspace) -> BTreeMap<String, Needs> {
     all
 }
 
-fn undelivered_error(workspace: &Workspace, undelivered: &[&EndpointStatus]) -> Failure {
+fn undelivered_error(inventory: &Inventory, undelivered: &[&EndpointStatus]) -> Failure {
     let describe = |endpoint: &&EndpointStatus| {
         format!("the {} VIP {} on {}", endpoint.vip.unwrap_or_default(), endpoint.address, endpoint.host)
     };
@@ -69,7 +70,7 @@ fn undelivered_error(workspace: &Workspace, undelivered: &[&EndpointStatus]) -> 
         static_message!(
             "MetalLB announces this VIP by ARP, which cloud networks ignore; on a LAN, check the ingress with `{HACLUSTER} status`"
         )
-    } else if workspace.inventory.has_built_in("vip_provider") {
+    } else if inventory.has_built_in("vip_provider") {
         static_message!("`{HACLUSTER} status` shows whether the provider has moved the address")
     } else {
         "the network probably ignores ARP, as those of cloud providers do; add [vip_provider] to move VIPs through the \

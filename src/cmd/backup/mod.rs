@@ -12,13 +12,14 @@ use crate::cmd::backup::args::BackupCommand;
 use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::listing::{self, Listing};
 use crate::component::pgbackrest::{Dumps, FILES, cluster_zone, damage_remedy};
+use crate::connection::connect;
 use crate::facts::{Fact, Needs};
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
@@ -108,10 +109,10 @@ fn print_dumps(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, F
 /// Returns the hosts with access to the backup repository, or an error if backups are not
 /// configured.
 pub(super) fn require_backup_hosts<'w>(
-    workspace: &'w Workspace,
+    cluster: &'w Cluster,
     globals: &Globals,
 ) -> Result<Vec<&'w str>, Failure> {
-    let names = workspace.names_with_role("backup");
+    let names = cluster.names_with_role("backup");
     if names.is_empty() {
         let message = format!("PostgreSQL backups are not configured in {}", globals.file.display());
         return Err(Failure::new(Reason::Usage, message).hint("add a [backup] table to enable them"));

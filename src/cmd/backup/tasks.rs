@@ -12,6 +12,8 @@ use crate::component::pgbackrest::operations::repository::repository_host;
 use crate::component::pgbackrest::{
     Instance, MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };
+use crate::connection::checkout::lock_cluster;
+use crate::connection::connect;
 use crate::exec::{Event, EventSink as _};
 use crate::inventory::Inventory;
 use crate::report::Reporter;
@@ -19,8 +21,6 @@ use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Output};
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::lock_cluster;
-use crate::workspace::connection::connect;
 
 /// The timeout of a backup operation, long enough for terabytes over a slow link.
 const OPERATION_TIMEOUT: Duration = Duration::from_hours(48);
@@ -64,7 +64,7 @@ pub(crate) async fn run_backup(
     kind: &str,
 ) -> Result<(), Failure> {
     let reached = connect::connect_with_progress(ui, workspace, names).await?.ok;
-    require_repository_host(workspace, &reached)?;
+    require_repository_host(&workspace.inventory, &reached)?;
     let hosts = lock_cluster(ui, workspace, &reached, "backup now").await?;
     let mut stanzas = Vec::new();
     for host in reached.keys() {
@@ -107,7 +107,7 @@ async fn run_maintenance(
 ) -> Result<Vec<MaintenanceResult>, Failure> {
     let mut results = Vec::new();
     let reached = connect::connect_with_progress(ui, workspace, names).await?.ok;
-    require_repository_host(workspace, &reached)?;
+    require_repository_host(&workspace.inventory, &reached)?;
     for (host, link) in &reached {
         let output = run_task(ui, host, link, &format!("backup {verb}"), &maintenance_script(verb)).await?;
         let host_results = MaintenanceResult::parse(&output.stdout_text());
@@ -130,8 +130,8 @@ async fn run_maintenance(
     Ok(results)
 }
 
-fn require_repository_host(workspace: &Workspace, reached: &connect::HostConnections) -> Result<(), Failure> {
-    match repository_host(&workspace.inventory).filter(|host| !reached.contains_key(host)) {
+fn require_repository_host(inventory: &Inventory, reached: &connect::HostConnections) -> Result<(), Failure> {
+    match repository_host(inventory).filter(|host| !reached.contains_key(host)) {
         Some(host) => Err(Failure::new(Reason::Unreachable, format!("backup host `{host}` is unreachable"))
             .hint(format!("check the connection with `{HACLUSTER} ssh {host}`"))),
         None => Ok(()),

@@ -60,7 +60,7 @@ use crate::cmd::ssh::SshArgs;
 use crate::cmd::status::args::StatusArgs;
 use crate::cmd::upgrade::UpgradeArgs;
 use crate::cmd::validate::ValidateArgs;
-use crate::workspace::options::Globals;
+use crate::project::options::Globals;
 pub use aliases::upgrade_arguments;
 pub use parse::is_json_requested;
 

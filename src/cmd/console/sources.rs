@@ -15,8 +15,8 @@ use tokio::time::{sleep, timeout};
 use super::board::Board;
 use crate::component::app::operations::Application;
 use crate::component::node_loss_impact::effects_of_next_loss;
-use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
 
 const CHILD_VARIABLE: &str = "_HACLUSTER_CONSOLE";
 const STATUS_INTERVAL: u32 = 3;
@@ -32,11 +32,11 @@ pub(crate) fn detach_if_child() {
 }
 
 /// Returns the commands that apply to the inventory, each with the seconds between two runs.
-fn commands(workspace: &Workspace) -> Vec<(String, u32)> {
-    let (apps, has_role) = (Application::all(workspace), |role| !workspace.names_with_role(role).is_empty());
+fn commands(cluster: &Cluster) -> Vec<(String, u32)> {
+    let (apps, has_role) = (Application::all(cluster), |role| !cluster.names_with_role(role).is_empty());
     let commands = [
         ("why", 20, true),
-        ("alerts", 20, workspace.inventory.is_monitored()),
+        ("alerts", 20, cluster.inventory.is_monitored()),
         ("explain data", 600, true),
         ("backup list", 300, has_role("backup")),
         ("forecast", 600, true),
@@ -51,9 +51,9 @@ fn commands(workspace: &Workspace) -> Vec<(String, u32)> {
 }
 
 /// Keeps the board current while a browser reads it. Never returns.
-pub(super) async fn refresh_all(workspace: &Workspace, globals: &Globals, board: &Board) {
+pub(super) async fn refresh_all(cluster: &Cluster, globals: &Globals, board: &Board) {
     let turns = &Semaphore::new(PARALLELISM);
-    let periodic = commands(workspace).into_iter().map(|(name, interval)| async move {
+    let periodic = commands(cluster).into_iter().map(|(name, interval)| async move {
         board.announce(&name, interval);
         loop {
             wait_for_browser(board).await;
@@ -69,7 +69,7 @@ pub(super) async fn refresh_all(workspace: &Workspace, globals: &Globals, board:
         board.announce("status", STATUS_INTERVAL);
         loop {
             wait_for_browser(board).await;
-            if let Err(error) = watch_status(workspace, globals, board).await {
+            if let Err(error) = watch_status(cluster, globals, board).await {
                 board.publish("status", Err(error.to_string()));
             }
             sleep(Duration::from_secs(STATUS_INTERVAL.into())).await;
@@ -123,7 +123,7 @@ async fn run_once(globals: &Globals, name: &str) -> io::Result<Vec<Value>> {
     }
 }
 
-async fn watch_status(workspace: &Workspace, globals: &Globals, board: &Board) -> io::Result<()> {
+async fn watch_status(cluster: &Cluster, globals: &Globals, board: &Board) -> io::Result<()> {
     let mut child = command(globals, &format!("status --watch={STATUS_INTERVAL}"))?.spawn()?;
     let mut lines = BufReader::new(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?).lines();
     while board.is_watched() {
@@ -134,10 +134,10 @@ async fn watch_status(workspace: &Workspace, globals: &Globals, board: &Board) -
         let lost = members.iter().filter(|member| member["answers"] == false && member["health"] != "well");
         let lost: Vec<&str> = lost.filter_map(|member| member["host"].as_str()).collect();
         let describe = |host: &crate::inventory::Host| {
-            let effects = effects_of_next_loss(&workspace.inventory, &lost, &host.name);
+            let effects = effects_of_next_loss(&cluster.inventory, &lost, &host.name);
             json!({ "type": "node", "name": host.name, "address": host.address.to_string(), "next_loss": effects })
         };
-        let mut records: Vec<Value> = workspace.hosts.iter().map(describe).collect();
+        let mut records: Vec<Value> = cluster.hosts.iter().map(describe).collect();
         records.push(status);
         board.publish("status", Ok(records));
     }

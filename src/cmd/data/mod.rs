@@ -4,7 +4,6 @@
 //! the commands that change a store's data, and `status` the lines that `hacluster status` shows.
 
 mod restore;
-pub(super) mod status;
 pub(crate) mod args;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,19 +17,19 @@ use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::shell::quote;
 use crate::cmd::data::args::{DataCommand, StoreSelection};
 use crate::cmd::runtime::block_on;
+use crate::connection::connect::{self, HostConnections};
 use crate::exec::{Event, EventSink as _};
+use crate::health::stores::SCRIPT;
 use crate::playbook::CopyMethod;
 use crate::playbook::expand::Store;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect::{self, HostConnections};
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
-const SCRIPT: &str = "/usr/local/sbin/hacluster-data";
 /// The timeout of a transfer, long enough for terabytes over a slow link.
 const TIMEOUT: Duration = Duration::from_hours(48);
 

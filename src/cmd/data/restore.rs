@@ -7,11 +7,11 @@ use super::{Nodes, select};
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::consent;
 use crate::cmd::data::args::{DataAcceptArgs, DataRestoreArgs};
+use crate::connection::checkout::lock_cluster;
 use crate::playbook::expand::Store;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::lock_cluster;
 use crate::workspace::history_entry::HistoryEntry;
 
 pub(super) async fn restore(ui: &Ui, workspace: &Workspace, args: &DataRestoreArgs) -> Result<Exit, Failure> {

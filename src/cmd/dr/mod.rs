@@ -8,10 +8,10 @@ pub(crate) mod args;
 use crate::cmd::dr::args::DrCommand;
 use crate::cmd::runtime::block_on;
 use crate::component::dr::operations::region::open_all;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &DrCommand) -> Result<Exit, Failure> {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use crate::base::duration::MINUTES;
-use crate::workspace::options::SelectArgs;
+use crate::project::options::SelectArgs;
 
 /// Report drift since the last apply, and unhealthy services.
 ///

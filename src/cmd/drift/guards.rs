@@ -8,9 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
-use crate::cmd::status::services;
+use crate::connection::connect;
 use crate::exec::{EventSink, HostResults};
 use crate::facts::Needs;
+use crate::facts::group_member::GroupMember;
+use crate::health::services;
 use crate::plan::ObservedState;
 use crate::playbook::StepKind;
 use crate::playbook::expand::{Resource, needs};
@@ -18,8 +20,7 @@ use crate::playbook::resource::{Kind, LiveQuery};
 use crate::report::error::Failure;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::overrides::original_resources;
+use crate::workspace::checks::overrides::original_resources;
 
 /// The SHA-256 of each check that a released playbook had and today's does not, before rendering.
 const FORMER_CHECKS: &str = include_str!("former_checks.txt");
@@ -37,7 +38,7 @@ impl TrustedCommands {
         let mut built_in = BTreeSet::new();
         for original in original_resources(workspace) {
             built_in.extend(service_commands(&original.kind));
-            built_in.extend(original.group_member().map(|member| member.probe_script()));
+            built_in.extend(original.group_member().map(GroupMember::probe_script));
         }
         for playbook in
             workspace.playbooks.iter().filter(|one| !one.source.is_built_in || !one.patches.is_empty())

@@ -1,6 +1,6 @@
 //! Builds the phrases with which `drift-check` describes the differences of one resource.
 
-use crate::cmd::pipeline::redacted_fields::redact_field;
+use crate::pipeline::redacted_fields::redact_field;
 use crate::plan::ledger::Ledger;
 use crate::plan::{Assessment, drifted_fields};
 use crate::playbook::resource::{
@@ -35,7 +35,7 @@ pub(crate) fn describe_drift(
     let last = ledger.and_then(|ledger| ledger.resources.get(&*assessment.id));
     let was_applied = |field: &&FieldChange| last.is_some_and(|last| last.contains_key(&field.name));
     let added = assessment.change.fields().iter().filter(|field| field.to.is_empty() && !was_applied(field));
-    let added = added.map(|field| terms.field(redact_field(workspace, field)));
+    let added = added.map(|field| terms.field(redact_field(&workspace.mask, field)));
     let added = added.map(|field| format!("{} is {}, which hacluster did not set", field.name, field.from));
     let live =
         assessment.have.iter().flat_map(|have| describe_runtime_drift(workspace, have, &assessment.kind));
@@ -43,7 +43,7 @@ pub(crate) fn describe_drift(
     drifted_fields
         .iter()
         .filter(is_static)
-        .map(|field| describe_field(&terms.field(redact_field(workspace, field))))
+        .map(|field| describe_field(&terms.field(redact_field(&workspace.mask, field))))
         .chain(live)
         .chain(added)
         .collect()
@@ -67,7 +67,7 @@ pub(crate) fn describe_pending(workspace: &Workspace, assessment: &Assessment, t
             fields
                 .iter()
                 .filter(|field| !is_implied_restart(field))
-                .map(|field| describe_field(&redact_field(workspace, field)))
+                .map(|field| describe_field(&redact_field(&workspace.mask, field)))
                 .collect()
         }
         Change::Remove => vec!["would be removed".to_owned()],
@@ -85,7 +85,7 @@ fn describe_runtime_drift(workspace: &Workspace, have: &Fields, kind: &Kind) -> 
     let differs = |(name, from): (&String, &String)| {
         let to = want.get(name).filter(|to| *to != from)?;
         let field = FieldChange { name: name.clone(), from: from.clone(), to: to.clone() };
-        let FieldChange { from, to, .. } = redact_field(workspace, &field);
+        let FieldChange { from, to, .. } = redact_field(&workspace.mask, &field);
         match name.as_str() {
             EFFECTIVE_SETTINGS_FIELD => Some(describe_differences(&from, &to)),
             FILES_READ_FIELD => Some(vec![format!("{FILES_READ_FIELD} {from}")]),

@@ -14,33 +14,34 @@ pub(crate) mod args;
 
 use std::time::Instant;
 
-use super::{lock, print_failure, status};
+use super::print_failure;
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::drift::args::{DriftCheckArgs, DriftCommand};
-use crate::cmd::pipeline::blame::ChangeExplainer;
-use crate::cmd::pipeline::describe::content_diff;
-use crate::cmd::pipeline::ownership;
-use crate::cmd::pipeline::ownership::describe_kept_orphans;
-use crate::cmd::pipeline::snapshot::{
-    FetchedContents, add_and_probe_orphans, fetch_contents, managed_host_names, reachability_exit,
-};
 use crate::cmd::runtime::block_on;
 use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
 use crate::component::patroni::restart::PatroniRestart;
+use crate::connection::connect;
+use crate::health;
 use crate::inventory::Date;
+use crate::pipeline::blame::ChangeExplainer;
+use crate::pipeline::describe::content_diff;
+use crate::pipeline::ownership;
+use crate::pipeline::ownership::describe_kept_orphans;
+use crate::pipeline::snapshot::{
+    FetchedContents, add_and_probe_orphans, fetch_contents, managed_host_names, reachability_exit,
+};
 use crate::plan::{Assessment, DriftVerdict, ObservedState, Plan, Selection, drift_verdict};
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::{Kind, PendingAction, Unit};
+use crate::project::build::{Build, SourceAccess};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::Reporter;
 use crate::report::drift::{DriftFinding, DriftReport};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::stored_terms::Terms;
 use crate::report::ui::Ui;
 use crate::secrets::redact::redact_value;
-use crate::workspace::build::{Build, SourceAccess};
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
 use messages::{describe_drift, describe_pending};
 use notify::Notifier;
@@ -164,14 +165,14 @@ fn check(
         let reached =
             connect::connect_probers_lazily(&workspace, &managed_host_names(&workspace), &reporter).await?;
         let observe = async || guards::observe(&workspace, &reached, args.trust_guards, &reporter).await;
-        let mut observed = status::observe_with_retry(&workspace, observe).await?;
+        let mut observed = health::observe_with_retry(&workspace, observe).await?;
         connect::check_single_cluster(&observed)?;
         add_and_probe_orphans(&mut workspace, &mut observed, &reached, false, &reporter).await?;
         workspace.check_selection(&selection, observed.unreachable.keys())?;
         let plan = workspace.planner().plan(&observed)?;
         let contents = fetch_contents(&plan, &reached).await;
-        let endpoints = if selection.is_everything() && lock::run_in_progress(&observed).is_none() {
-            status::reachability::check(&workspace, &reached.ok, &observed).await
+        let endpoints = if selection.is_everything() && health::run_in_progress(&observed).is_none() {
+            health::reachability::check(&workspace, &reached.ok, &observed).await
         } else {
             Vec::new()
         };
@@ -179,14 +180,14 @@ fn check(
     });
     reporter.finish();
     let (observed, plan, contents, endpoints) = read??;
-    if let Some(run) = lock::run_in_progress(&observed) {
+    if let Some(run) = health::run_in_progress(&observed) {
         return Ok(DriftCheckOutcome::Skipped { run, exit: reachability_exit(&observed) });
     }
     workspace.check_secrets_current(&observed)?;
     let mut report = assess_drift(&workspace, &plan, &observed, &contents, &selection);
     if selection.is_everything() {
-        let status = status::complete_status(&workspace, &observed, endpoints);
-        report.unreadable.extend(status::timed_out_checks(&observed, &status).map(timed_out_finding));
+        let status = health::complete_status(&workspace, &observed, endpoints);
+        report.unreadable.extend(health::timed_out_checks(&observed, &status).map(timed_out_finding));
         report.unhealthy = status.troubles;
     }
     report.seconds = start.elapsed().as_secs_f64();
@@ -245,7 +246,7 @@ pub(super) fn assess_drift(
             }
         }
     }
-    report.drift.extend(unmanaged_overrides(workspace, observed, selection));
+    report.drift.extend(unmanaged_overrides(&workspace.resources, observed, selection));
     report.pending.extend(interrupted_restarts(&workspace.resources, observed, selection));
     report.pending.extend(outdated_services(plan, observed));
     let is_complete = selection.is_everything() && report.unreachable.is_empty();
@@ -291,14 +292,14 @@ fn timed_out_finding((host, name): (&str, &str)) -> DriftFinding {
 
 /// Returns a finding for each unmanaged file that overrides a managed unit.
 fn unmanaged_overrides(
-    workspace: &Workspace,
+    resources: &[Resource],
     observed: &ObservedState,
     selection: &Selection,
 ) -> Vec<DriftFinding> {
-    let found = ownership::unmanaged_overrides(&workspace.resources, observed).into_iter();
-    let chosen = found.filter(|(index, host, _)| selection.covers(&workspace.resources[*index], host));
+    let found = ownership::unmanaged_overrides(resources, observed).into_iter();
+    let chosen = found.filter(|(index, host, _)| selection.covers(&resources[*index], host));
     let to_finding = |(index, host, path): (usize, String, String)| DriftFinding {
-        id: workspace.resources[index].id.to_string(),
+        id: resources[index].id.to_string(),
         host,
         what: vec![format!("overridden by {path}, which hacluster does not manage")],
         why: ownership::override_advice(&path),

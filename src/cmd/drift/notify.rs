@@ -19,10 +19,10 @@ use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::replace_file;
 use crate::exec::now;
 use crate::playbook::resource::sha256;
+use crate::project::state_dir::inventory_state_dir_by_name;
 use crate::report::drift::DriftReport;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::OutputStyle;
-use crate::workspace::state_dir::inventory_state_dir_by_name;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 /// The number of seconds after which a notification reports that drift checks produce no result.

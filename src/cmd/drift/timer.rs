@@ -13,10 +13,10 @@ use serde_json::json;
 use super::{crontab, metrics, notify};
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::drift::args::TimerArgs;
+use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
 use crate::workspace::tolerant_load;
 
 const UNITS: &str = "/etc/systemd/system";

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use super::scenario::DrillScenario;
 use crate::cmd::drill::args::Fault;
 use crate::component::alertmanager::operations::MonitoringNodes;
+use crate::connection::connect;
 use crate::exec::Deadline;
 use crate::exec::Listener;
 use crate::facts::Needs;
@@ -14,7 +15,6 @@ use crate::report::drill::DrillAlert;
 use crate::report::error::Failure;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 
 /// The seconds after the fault within which a notification must be sent. A failover that no other alert
 /// explains is reported about two minutes after the fault.

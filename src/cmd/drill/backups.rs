@@ -12,11 +12,11 @@ use crate::component::patroni::operations::drill;
 use crate::component::pgbackrest::{
     MaintenanceResult, archive_wal_script, corrupt_backup_script, rows_at_restore_point_script,
 };
+use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::exec::Listener;
 use crate::report::drill::{DrillCheck, DrillTimeline};
 use crate::report::error::Failure;
 use crate::report::text::pluralize;
-use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 
 /// The timeout for reading or restoring a backup, long enough for terabytes over a slow link.
 const BACKUP_TIMEOUT: Duration = Duration::from_hours(48);

@@ -6,17 +6,17 @@ use clap::ValueEnum as _;
 
 use crate::cmd::drill::args::Fault;
 use crate::inventory::Host;
-use crate::workspace::Workspace;
+use crate::project::cluster::Cluster;
 
 /// Returns the faults that apply to this cluster, the least disruptive first. `FillDisk` runs only
 /// on request, because other programs may share the disk.
-pub(crate) fn applicable_faults(workspace: &Workspace) -> Vec<Fault> {
-    let Some(member) = workspace.hosts.iter().find(|host| host.has("patroni")) else { return Vec::new() };
-    let in_turn = workspace.inventory.etcd.last_man_standing;
+pub(crate) fn applicable_faults(cluster: &Cluster) -> Vec<Fault> {
+    let Some(member) = cluster.hosts.iter().find(|host| host.has("patroni")) else { return Vec::new() };
+    let in_turn = cluster.inventory.etcd.last_man_standing;
     let is_applicable = |fault: &Fault| match fault {
         Fault::FillDisk => false,
         Fault::IsolateSequentially if !in_turn => false,
-        fault => !fault_targets(workspace, member, *fault).is_empty(),
+        fault => !fault_targets(cluster, member, *fault).is_empty(),
     };
     let mut faults: Vec<Fault> = Fault::value_variants().iter().copied().filter(is_applicable).collect();
     faults.reverse();
@@ -24,8 +24,8 @@ pub(crate) fn applicable_faults(workspace: &Workspace) -> Vec<Fault> {
 }
 
 /// Returns the hosts that a fault targets, or none if the fault does not apply to this cluster.
-pub(crate) fn fault_targets<'w>(workspace: &'w Workspace, leader: &'w Host, fault: Fault) -> Vec<&'w Host> {
-    let with = |role: &'static str| workspace.hosts.iter().filter(move |host| host.has(role));
+pub(crate) fn fault_targets<'w>(cluster: &'w Cluster, leader: &'w Host, fault: Fault) -> Vec<&'w Host> {
+    let with = |role: &'static str| cluster.hosts.iter().filter(move |host| host.has(role));
     let members = || with("patroni");
     let standbys = || members().filter(|host| host.name != leader.name);
     let nas = |nas: bool| members().filter(move |host| host.is_nas == nas);
@@ -39,7 +39,7 @@ pub(crate) fn fault_targets<'w>(workspace: &'w Workspace, leader: &'w Host, faul
         Fault::IsolateSequentially if nas(true).next().is_some() => nas(false).collect(),
         Fault::IsolateSequentially => Vec::new(),
         Fault::CorruptBackup => {
-            let backup_host = &workspace.inventory.context()["backup"]["host"];
+            let backup_host = &cluster.inventory.context()["backup"]["host"];
             with("backup").filter(|host| backup_host == &host.name).collect()
         }
         Fault::RestorePitr => with("backup")
@@ -64,6 +64,7 @@ pub(crate) fn missing_prerequisite(fault: Fault) -> &'static str {
 mod tests {
     use super::*;
     use crate::cmd::tests::load_workspace;
+    use crate::workspace::Workspace;
 
     fn workspace(text: &str) -> Workspace {
         let dir = tempfile::tempdir().unwrap();

@@ -12,27 +12,28 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
-use super::{consent, html_file, status};
+use super::{consent, html_file};
 use crate::cmd::drill::args::{DrillArgs, Fault, FaultSelection};
 use crate::cmd::runtime::block_on;
 use crate::component::dr::operations::guards;
 use crate::component::patroni::operations::drill;
 use crate::component::postgres::operations::dsn;
+use crate::connection::checkout::UnlistedPolicy;
+use crate::connection::connect;
+use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::exec::Deadline;
 use crate::exec::Listener;
+use crate::health;
 use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::playbook::group::GroupId;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::drill::{self as report, DrillCheck, DrillReport, DrillTimeline};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::UnlistedPolicy;
-use crate::workspace::connection::connect;
-use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use scenario::DrillScenario;
 
 /// The timeout for one command on a host.
@@ -78,7 +79,7 @@ async fn run_drill(
     confirm: Option<&str>,
 ) -> Result<DrillReport, Failure> {
     let (reached, observed) =
-        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+        connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)).await?;
     let hosts = UnlockedHosts::new(ui, workspace, reached.ok, "drill", UnlistedPolicy::Refuse).await?;
     let scenario = DrillScenario::new(workspace, &observed, fault)?;
     ui.print(&scenario.describe())?;
@@ -181,7 +182,7 @@ async fn wait_for_etcd(ui: &Ui, workspace: &Workspace, before: &ObservedState) -
     let deadline = Deadline::after(ETCD_TIMEOUT);
     loop {
         let (_, now) =
-            connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+            connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)).await?;
         let is_healthy = |host: &Host, state: &ObservedState| {
             GroupId::ETCD.is_member_healthy(&host.name, None, &state.view)
         };
@@ -197,7 +198,7 @@ async fn wait_for_etcd(ui: &Ui, workspace: &Workspace, before: &ObservedState) -
 /// Returns the sequence numbers of the drill's test rows that exist on the current primary.
 pub(super) async fn surviving_rows(ui: &Ui, workspace: &Workspace) -> Result<HashSet<u64>, Failure> {
     let (reached, observed) =
-        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+        connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     let link = leader.as_ref().and_then(|leader| reached.ok.get(leader));
     let link = link.ok_or_else(|| Failure::new(Reason::Host, "PostgreSQL has no primary after the drill"))?;

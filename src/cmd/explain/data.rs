@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value as Json;
 
 use crate::base::printed_command::HACLUSTER;
-use crate::cmd::data::status::unprotected_names;
+use crate::health::stores::unprotected_names;
 use crate::inventory::Inventory;
 use crate::playbook::expand::Store;
 use crate::playbook::resource::Kind;

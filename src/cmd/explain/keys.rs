@@ -7,11 +7,12 @@ use serde_json::json;
 use crate::base::span::SourceLocation;
 use crate::inventory::alias::deprecation_message;
 use crate::inventory::{Catalog, Key, Schema, nearest};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
+use crate::project::user_files;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{Workspace, user_files};
+use crate::workspace::Workspace;
 
 /// Prints the documentation of one inventory key, or of all keys in a table.
 pub(crate) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> Result<Exit, Failure> {

@@ -10,17 +10,18 @@ pub(crate) mod args;
 use serde_json::json;
 
 use super::html_file;
-use super::status::services;
 use crate::cmd::explain::args::{ExplainArgs, Topic};
 use crate::component::registry::sections::{self, outcomes_without};
+use crate::health::services;
 use crate::inventory::Host;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::faults::FaultsReport;
 use crate::report::host_loss::HostLossReport;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit, Failure> {
     if (args.html.is_some() || !args.without.is_empty()) && args.topic != Topic::Faults {
@@ -103,12 +104,12 @@ fn resolve_lost_nodes<'a>(
 /// Prints what happens to each component if the hosts in `names` are lost.
 fn explain_host_loss(
     ui: &Ui,
-    workspace: &Workspace,
+    cluster: &Cluster,
     faults: &FaultsReport,
     names: &[String],
 ) -> Result<Exit, Failure> {
-    let hosts = resolve_lost_nodes(&workspace.hosts, faults, names)?;
-    let report = HostLossReport { faults, outcomes: outcomes_without(&workspace.inventory, &hosts), hosts };
+    let hosts = resolve_lost_nodes(&cluster.hosts, faults, names)?;
+    let report = HostLossReport { faults, outcomes: outcomes_without(&cluster.inventory, &hosts), hosts };
     for line in report.json() {
         ui.json(&line)?;
     }

@@ -10,6 +10,7 @@ use crate::inventory::ports::{ports_of_row, reach};
 use crate::inventory::product::overlay::{ManagementOverlay, Overlay};
 use crate::inventory::product::port_map::is_loopback_only;
 use crate::inventory::{Cidr, Host, Inventory};
+use crate::project::cluster::Cluster;
 use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
@@ -188,8 +189,8 @@ fn add_opened_ports(inventory: &Inventory, host: &Host, listeners: &mut Vec<List
     }
 }
 
-fn text(workspace: &Workspace, rows: &[Row<'_>]) -> String {
-    let hosts: Vec<&Host> = workspace.hosts.iter().filter(|host| host.has("base")).collect();
+fn text(cluster: &Cluster, rows: &[Row<'_>]) -> String {
+    let hosts: Vec<&Host> = cluster.hosts.iter().filter(|host| host.has("base")).collect();
     let cells = |Row { listener, nodes }: &Row<'_>| {
         let port = match (&*listener.protocol, listener.port, listener.last_port) {
             ("vrrp", ..) => "VRRP".to_owned(),
@@ -214,11 +215,11 @@ fn text(workspace: &Workspace, rows: &[Row<'_>]) -> String {
     };
     let headings = ["PORT", "SERVICE", "NODES", "OPEN TO", "AUTHENTICATION"];
     let mut text = format_table(&headings, &rows.iter().map(cells).collect::<Vec<_>>());
-    if !workspace.inventory.firewall.enabled.on() {
+    if !cluster.inventory.firewall.enabled.on() {
         text += "\nThe firewall is off, so any machine with a route to a node can connect.\n";
-    } else if let Some(overlay) = Overlay::declared(&workspace.inventory) {
-        let management = ManagementOverlay::of(&workspace.inventory);
-        let subnet = management.map_or(workspace.inventory.network.subnet, |management| management.subnet);
+    } else if let Some(overlay) = Overlay::declared(&cluster.inventory) {
+        let management = ManagementOverlay::of(&cluster.inventory);
+        let subnet = management.map_or(cluster.inventory.network.subnet, |management| management.subnet);
         text += &format!("\nSources in {subnet} are admitted only on the interface {}.\n", overlay.interface);
     }
     text

@@ -5,12 +5,12 @@ use serde_json::json;
 use crate::cmd::runtime::block_on;
 use crate::component::postgres::operations::tuning_report::{node_section, shared_section, untuned_hint};
 use crate::component::postgres::systems::memory::tuned_nodes;
+use crate::connection::connect;
 use crate::facts::Needs;
 use crate::inventory::product::postgres::server::Server;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 
 pub(super) fn explain_tuning(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
     let servers = Server::enabled(&workspace.inventory);

@@ -18,21 +18,22 @@ use std::time::Instant;
 
 use serde_json::json;
 
-use super::{consent, status};
+use super::consent;
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::failover::args::FailoverArgs;
 use crate::cmd::failover::decision::FailoverPlan;
 use crate::cmd::failover::nodes::FailoverNodes;
 use crate::cmd::runtime::block_on;
 use crate::component::etcd::checks::is_pair;
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::connect;
+use crate::health;
 use crate::inventory::Inventory;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::connection::checkout::{self, UnlistedPolicy};
-use crate::workspace::connection::connect;
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &FailoverArgs) -> Result<Exit, Failure> {
@@ -46,7 +47,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &FailoverArgs) -> Result<Exi
 }
 
 async fn fail_over(ui: &Ui, workspace: &Workspace, args: &FailoverArgs) -> Result<(), Failure> {
-    let needs = status::group_needs(workspace);
+    let needs = health::group_needs(workspace);
     let (reached, observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     let (hosts, mut unlisted) =
         checkout::lock_cluster_with(ui, workspace, &reached.ok, "failover", UnlistedPolicy::Refuse).await?;

@@ -9,13 +9,13 @@ use super::decision::{FailoverPlan, FailoverSurvey};
 use super::position::WalPosition;
 use crate::base::builtin;
 use crate::base::shell::{quote, words};
+use crate::connection::unlisted_nodes::UnlistedNode;
 use crate::exec::LockedHosts;
 use crate::inventory::Host;
 use crate::plan::{ObservedState, UnreachableKind};
 use crate::report::error::Failure;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::unlisted_nodes::UnlistedNode;
 
 const NODE_FUNCTIONS: &str = include_str!("node.sh");
 /// The time allowed for the promotion, which may include crash recovery.

@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 
-use crate::workspace::options::SelectArgs;
+use crate::project::options::SelectArgs;
 
 /// Print the dependency graph of the components, or the topology.
 ///

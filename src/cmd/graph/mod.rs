@@ -17,12 +17,12 @@ use crate::base::shared::Shared;
 use crate::cmd::graph::args::{GraphArgs, GraphFormat};
 use crate::plan::graph::{ComponentSummary, Edge, Graph, GraphNode};
 use crate::playbook::expand::Resource;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::diagram::ComponentDiagram;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &GraphArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;

@@ -10,16 +10,16 @@ use serde_json::json;
 
 use crate::cmd::hosts::args::{HostsCommand, TrustArgs};
 use crate::cmd::runtime::block_on;
+use crate::connection::{source_location, targets};
 use crate::exec::classify_unreachable;
 use crate::plan::{Unreachable, UnreachableKind};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::{
     Dialer, OfferedKey, SshTarget, TransportError, pin_host_key, scan_host_keys, verify_host_key,
 };
-use crate::workspace::connection::{source_location, targets};
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
 
 /// The result of comparing a host's key with the known-hosts files.

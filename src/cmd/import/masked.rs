@@ -11,8 +11,8 @@ use super::args::ImportBackupArgs;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::cmd::backup::require_backup_hosts;
+use crate::cmd::consent;
 use crate::cmd::runtime::block_on;
-use crate::cmd::{consent, status};
 use crate::component::dr::operations::guards;
 use crate::component::pgbackrest::Instance;
 use crate::component::pgbackrest::operations::placement::for_side_restore;
@@ -20,19 +20,21 @@ use crate::component::pgbackrest::operations::resolve::Request;
 use crate::component::pgbackrest::operations::session::Session;
 use crate::component::postgres::operations::import::responses::ImportOutcome;
 use crate::component::postgres::operations::import::session::ImportSession;
+use crate::connection::checkout;
+use crate::connection::host_agent::HostAgent;
 use crate::exec::{Event, EventSink as _, StopSignals, wait_for_signals};
+use crate::health;
 use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance};
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::size::format_bytes;
 use crate::report::table::format_table;
 use crate::report::task_progress::TaskProgress;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout;
-use crate::workspace::connection::host_agent::HostAgent;
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// The result of checking the rules against the recovered database.
 #[derive(Debug, Deserialize, Serialize)]
@@ -67,7 +69,7 @@ pub(super) fn run(
         Request::new(&source.inventory, &args.at, None)?.for_temporary_instance().without_archiving();
     block_on(async {
         guards::require_primary_region(target, "import").await?;
-        let mut import = ImportSession::open(ui, target, &status::group_needs(target)).await?;
+        let mut import = ImportSession::open(ui, target, &health::group_needs(target)).await?;
         import.agent.call::<()>("check_load", json!({ "database": database.name, "extensions": [] })).await?;
         let mut recovery = Session::open(ui, &source, Instance::all(&source.inventory).remove(0)).await?;
         let outcome = copy(&mut recovery, &mut import, &request, database, args).await;
@@ -78,13 +80,13 @@ pub(super) fn run(
     })?
 }
 
-fn replaceable_database<'w>(workspace: &'w Workspace, name: &str) -> Result<&'w PostgresDatabase, Failure> {
-    let mut declared = workspace.inventory.postgres.database.iter();
+fn replaceable_database<'w>(cluster: &'w Cluster, name: &str) -> Result<&'w PostgresDatabase, Failure> {
+    let mut declared = cluster.inventory.postgres.database.iter();
     let found = declared
         .find(|one| *one.name == *name && one.instance == PostgresInstance::Cluster && one.replaceable);
     found.ok_or_else(|| {
-        let message = format!("the database {name} of {} is not marked as replaceable", workspace.name());
-        let file = workspace.file.display();
+        let message = format!("the database {name} of {} is not marked as replaceable", cluster.name());
+        let file = cluster.file.display();
         Failure::new(Reason::Unsafe, message).hint(format!(
             "if its data may be deleted, set replaceable = true in its [[postgres.database]] in {file}"
         ))

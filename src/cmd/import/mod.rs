@@ -8,7 +8,7 @@ pub(crate) mod args;
 
 use serde_json::json;
 
-use super::{consent, status};
+use super::consent;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::cmd::import::args::{ImportCommand, ImportSourceArgs};
@@ -17,13 +17,14 @@ use crate::component::dr::operations::guards;
 use crate::component::postgres::operations::import::responses::ImportAssessment;
 use crate::component::postgres::operations::import::session::ImportSession;
 use crate::component::postgres::operations::import::source_url::check_source_url;
+use crate::health;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::passphrase::prompt_for_secret;
 use crate::report::ui::Ui;
 use crate::secrets::secret::Secret;
 use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Method {
@@ -41,7 +42,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &ImportCommand) -> Result
     }
     block_on(async {
         guards::require_primary_region(&workspace, "import").await?;
-        let session = ImportSession::open(ui, &workspace, &status::group_needs(&workspace)).await?;
+        let session = ImportSession::open(ui, &workspace, &health::group_needs(&workspace)).await?;
         match command {
             ImportCommand::Dump(args) => copy(session, args, Method::Dump).await,
             ImportCommand::Replicate(args) => copy(session, args, Method::Replicate).await,

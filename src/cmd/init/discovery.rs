@@ -4,20 +4,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use crate::cmd::preflight::public_addresses::public_address;
 use crate::cmd::runtime::block_on;
 use crate::component::patroni::operations::discovery;
+use crate::connection::connect;
 use crate::exec::probe_all;
 use crate::facts::release::OsRelease;
 use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
 use crate::inventory::product::postgres::existing::ExistingSettings;
 use crate::inventory::value::address::is_public;
 use crate::inventory::{Cidr, InventoryDraft};
+use crate::pipeline::preflight::public_addresses::public_address;
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 
 const NETWORK_PROBE: &str = "ip -o -4 addr show; ip -4 route show";
 /// The last octets that are tried first for the VIP, because DHCP servers rarely assign them.

@@ -19,12 +19,13 @@ use crate::cmd::init::args::InitArgs;
 use crate::facts::Facts;
 use crate::inventory::product::postgres::existing::ExistingSettings;
 use crate::inventory::{Cidr, InventoryDraft, Machine, Major};
+use crate::project::operator_key;
+use crate::project::options::Globals;
+use crate::project::recovery_key::RecoveryKey;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
-use crate::workspace::recovery_key::RecoveryKey;
-use crate::workspace::{Workspace, operator_key};
+use crate::workspace::Workspace;
 
 /// The `.gitignore` entry that keeps unencrypted secrets out of git.
 const GITIGNORE_ENTRY: &str = "secrets.toml\n";

@@ -10,13 +10,13 @@ use crate::cmd::runtime::block_on;
 use crate::component::inspection::forecast::{Forecast, HISTORY_SECONDS, Prediction};
 use crate::component::inspection::probe::{LIMITS, Probe};
 use crate::component::pgbackrest::Instance;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
 use crate::report::sanitize::sanitize_line;
 use crate::report::time::{DAY, format_span, format_unix_time, unix_now};
 use crate::report::ui::Ui;
-use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
 
 /// List what will fill up, overflow or expire, soonest first.
 ///
@@ -69,9 +69,9 @@ fn heading(session: &InspectionSession<'_>, prediction: &Prediction, now: f64) -
 }
 
 /// Returns the inventory's releases of PostgreSQL and K3s, each with the way to upgrade it.
-fn releases(workspace: &Workspace) -> Vec<(String, &'static str)> {
-    let is_used = |role: &str| !workspace.names_with_role(role).is_empty();
-    let instances = Instance::all(&workspace.inventory).into_iter().filter(|instance| is_used(instance.unit));
+fn releases(cluster: &Cluster) -> Vec<(String, &'static str)> {
+    let is_used = |role: &str| !cluster.names_with_role(role).is_empty();
+    let instances = Instance::all(&cluster.inventory).into_iter().filter(|instance| is_used(instance.unit));
     let postgres = instances.map(|instance| {
         let remedy = match instance.component() {
             None => static_message!("raise postgres.version, and run `{HACLUSTER} upgrade`"),
@@ -79,7 +79,7 @@ fn releases(workspace: &Workspace) -> Vec<(String, &'static str)> {
         };
         (format!("PostgreSQL {}", instance.version), remedy)
     });
-    let k3s = workspace.inventory.setting("k3s.version").and_then(Value::as_str).filter(|_| is_used("k3s"));
+    let k3s = cluster.inventory.setting("k3s.version").and_then(Value::as_str).filter(|_| is_used("k3s"));
     let k3s = k3s.and_then(|version| version.rsplit_once('.')).map(|(minor, _)| {
         (
             format!("K3s {minor}"),

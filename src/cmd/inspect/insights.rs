@@ -11,6 +11,7 @@ use crate::component::inspection::availability::Availability;
 use crate::component::inspection::insights::{Finding, Insights, Statement};
 use crate::component::inspection::probe::{ACTIVITY, Probe};
 use crate::component::pgbackrest::TargetTime;
+use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
 use crate::report::sanitize::sanitize_line;
@@ -18,7 +19,6 @@ use crate::report::table::format_table;
 use crate::report::text::pluralize;
 use crate::report::time::{format_span, unix_now};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
 
 /// Show slow queries, blocked sessions, index problems and bloat.
 ///

@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 
 use crate::component::inspection::probe::Gap;
 use crate::component::pgbackrest::{TargetTime, cluster_zone};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::plan::tagged_json;
 use crate::report::sanitize::sanitize_line;
 use crate::report::time::{format_unix_time, unix_now, unix_time};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
 
 pub(super) struct InspectionSession<'a> {

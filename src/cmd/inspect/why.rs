@@ -15,6 +15,7 @@ use crate::component::inspection::probe::{EVENTS, Probe};
 use crate::component::inspection::timeline::Timeline;
 use crate::component::patroni::losses::max_downtime_seconds;
 use crate::component::pgbackrest::TargetTime;
+use crate::project::options::Globals;
 use crate::report::console_page::timeline_page;
 use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
@@ -23,7 +24,6 @@ use crate::report::table::format_table;
 use crate::report::text::pluralize;
 use crate::report::time::{format_span, format_unix_time, unix_now};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
 
 /// The history before the period that is read for the cause of its first incident.
 const LEAD_SECONDS: f64 = 3600.0;

@@ -6,25 +6,27 @@ pub(crate) mod maintenance_timer;
 
 use std::time::{Duration, Instant};
 
+use super::consent;
 use super::node::candidates;
-use super::outage::handover;
-use super::{consent, status};
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::cmd::leader::args::{MaintenanceCommand, ReinitArgs, SwitchoverArgs};
 use crate::cmd::runtime::block_on;
 use crate::component::patroni::group::{ineligibility_reason, switchover_between};
 use crate::component::patroni::mount_guard;
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::connect;
 use crate::exec::LockedHosts;
+use crate::health;
+use crate::outage::handover;
 use crate::plan::ObservedState;
 use crate::playbook::group::{GroupId, Handover};
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::connection::checkout::{self, UnlistedPolicy};
-use crate::workspace::connection::connect;
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
 
 /// The timeout of a Patroni request. It is long because `reinit` copies all the data.
@@ -64,7 +66,7 @@ async fn send_request(
     action: LeaderAction<'_>,
     is_approved: bool,
 ) -> Result<(), Failure> {
-    let needs = status::group_needs(workspace);
+    let needs = health::group_needs(workspace);
     let (reached, mut observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     if let LeaderAction::Switchover(to) = action {
         candidates::wait_for_lag(ui, to, &connect::probers_for(&reached), &needs, &mut observed).await;
@@ -148,15 +150,15 @@ fn patronictl(call: &str) -> String {
 }
 
 /// Returns a script that runs the `patronictl reinit` in `call`, and fails unless the replica then runs.
-fn reinit_script(workspace: &Workspace, member: &str, call: &str) -> String {
-    let host = workspace.hosts.iter().find(|host| host.name == member);
+fn reinit_script(cluster: &Cluster, member: &str, call: &str) -> String {
+    let host = cluster.hosts.iter().find(|host| host.name == member);
     let address = host.map(|host| host.address.to_string()).unwrap_or_default();
     format!(
         "output=$({})\nprintf '%s\\n' \"$output\"\ncase $output in *Success*) ;; *) exit 1 ;; esac\n\
          member={} url=https://{address}:{}/patroni\n{}",
         patronictl(call),
         quote(member),
-        workspace.inventory.postgres.rest_port,
+        cluster.inventory.postgres.rest_port,
         include_str!("wait_for_replica.sh")
     )
 }

@@ -7,8 +7,8 @@ use jiff::Timestamp;
 
 use super::entry::{FIELDS, LogEntry};
 use crate::base::shell::words;
+use crate::connection::connect::open_prober;
 use crate::transport::{OUTPUT_LIMIT, ProbeScript, Prober, SshTarget};
-use crate::workspace::connection::connect::open_prober;
 
 const PAGE_BYTES: usize = OUTPUT_LIMIT / 4;
 const PAGE_TIMEOUT: Duration = Duration::from_mins(1);

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::journal_reader::LogSource;
-use crate::cmd::pipeline::snapshot::managed_host_names;
+use crate::inventory::Inventory;
+use crate::pipeline::snapshot::managed_host_names;
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::Kind;
 use crate::report::error::{Failure, Reason};
@@ -21,7 +22,8 @@ pub(super) fn log_sources<'a>(
 ) -> Result<Vec<(&'a str, LogSource)>, Failure> {
     let units = units_by_host(workspace, components)?.into_iter();
     let mut sources: Vec<_> = units.map(|(host, units)| (host, LogSource::Units(units))).collect();
-    let wanted = pod_components(workspace).into_iter().filter(|(name, _)| components.contains(name));
+    let wanted =
+        pod_components(&workspace.inventory).into_iter().filter(|(name, _)| components.contains(name));
     let namespaces: BTreeSet<String> = wanted.map(|(_, namespace)| namespace.to_owned()).collect();
     let nodes = workspace.hosts.iter().filter(|host| host.has("k3s_node") && !namespaces.is_empty());
     sources.extend(nodes.map(|host| (host.name.as_str(), LogSource::Pods(namespaces.clone()))));
@@ -29,8 +31,7 @@ pub(super) fn log_sources<'a>(
 }
 
 /// Returns the component names that select applications on Kubernetes, each with a namespace.
-fn pod_components(workspace: &Workspace) -> Vec<(String, &str)> {
-    let inventory = &workspace.inventory;
+fn pod_components(inventory: &Inventory) -> Vec<(String, &str)> {
     let has_pods = inventory.k3s.enabled.on() && inventory.has_built_in("app");
     let names = inventory.enabled_tables("app").into_iter().filter(|_| has_pods).map(|app| app.text("name"));
     names.flat_map(|name| [("app".to_owned(), name), (format!("app-{name}"), name)]).collect()
@@ -47,7 +48,7 @@ fn units_by_host<'a>(
         units.extend(application_of(resource, &unit).map(|name| (name, host, unit.clone())));
         units.push((canonical_name(&resource.playbook).to_owned(), host, unit));
     }
-    let pods = pod_components(workspace);
+    let pods = pod_components(&workspace.inventory);
     let mut known: BTreeSet<&str> =
         units.iter().map(|(component, ..)| &**component).chain([SYSTEM]).collect();
     known.extend(pods.iter().map(|(component, _)| &**component));

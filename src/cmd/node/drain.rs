@@ -5,18 +5,19 @@ use std::time::Duration;
 use super::leaving::LeavingNode;
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::node::args::DrainArgs;
-use crate::cmd::outage::Outage;
-use crate::cmd::outage::cluster_health::OutageKind;
-use crate::cmd::pipeline::snapshot::managed_host_names;
 use crate::cmd::runtime::block_on;
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::connect;
 use crate::inventory::Host;
+use crate::outage::Outage;
+use crate::outage::cluster_health::OutageKind;
+use crate::pipeline::snapshot::managed_host_names;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::connection::checkout::{self, UnlistedPolicy};
-use crate::workspace::connection::connect;
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
 
 pub(crate) fn drain(ui: &Ui, globals: &Globals, args: &DrainArgs) -> Result<Exit, Failure> {
@@ -38,9 +39,9 @@ pub(crate) fn undrain(ui: &Ui, globals: &Globals, name: &str) -> Result<Exit, Fa
     Ok(Exit::Clean)
 }
 
-fn find_host<'a>(workspace: &'a Workspace, name: &str) -> Result<&'a Host, Failure> {
-    workspace.check_hosts([&name.to_owned()])?;
-    let host = workspace.hosts.iter().find(|host| host.name == name && !host.is_hypervisor());
+fn find_host<'a>(cluster: &'a Cluster, name: &str) -> Result<&'a Host, Failure> {
+    cluster.check_hosts([&name.to_owned()])?;
+    let host = cluster.hosts.iter().find(|host| host.name == name && !host.is_hypervisor());
     host.ok_or_else(|| {
         Failure::new(Reason::Usage, format!("{name} is a hypervisor, not a cluster member"))
             .hint("name the node that runs on it")

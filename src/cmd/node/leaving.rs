@@ -1,16 +1,16 @@
 //! The first check of a node that `node drain` or `node remove` takes out, and the effects that they announce.
 
 use super::candidates;
-use crate::cmd::outage::cluster_health::{ClusterHealth, OutageKind};
-use crate::cmd::status;
+use crate::connection::connect;
 use crate::exec::HostResults;
+use crate::health;
 use crate::inventory::Host;
+use crate::outage::cluster_health::{ClusterHealth, OutageKind};
 use crate::playbook::group::{GroupId, Handover};
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 
 /// A node without which the cluster can run, and the observation that shows this.
 pub(super) struct LeavingNode<'a> {
@@ -38,7 +38,7 @@ impl<'a> LeavingNode<'a> {
     async fn wait_for_successor(&mut self, ui: &Ui, workspace: &Workspace, probers: &HostResults<Prober>) {
         let observed = &mut self.health.observed;
         if GroupId::PATRONI.plan_handover(&self.host.name, None, &observed.view).is_err() {
-            candidates::wait_for_lag(ui, None, probers, &status::group_needs(workspace), observed).await;
+            candidates::wait_for_lag(ui, None, probers, &health::group_needs(workspace), observed).await;
         }
     }
 

@@ -19,10 +19,10 @@ use crate::base::span::Source;
 use crate::cmd::hosts::args::HostsCommand;
 use crate::cmd::node::args::AddArgs;
 use crate::inventory::{Inventory, node_block};
+use crate::project::options::Globals;
+use crate::project::user_files;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::options::Globals;
-use crate::workspace::user_files;
 
 pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Failure> {
     let (file, name) = (&globals.file, &args.name);

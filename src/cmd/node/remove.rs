@@ -13,28 +13,30 @@ use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::node::args::RemoveArgs;
-use crate::cmd::outage::Outage;
-use crate::cmd::outage::cluster_health::OutageKind;
-use crate::cmd::outage::handover::resources_in_stop_order;
-use crate::cmd::pipeline::snapshot;
 use crate::cmd::runtime::block_on;
-use crate::cmd::{apply, consent, status};
+use crate::cmd::{apply, consent};
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::{connect, unlisted_nodes};
 use crate::exec::{HostResults, now, probe_all};
 use crate::facts::Needs;
+use crate::health;
+use crate::outage::Outage;
+use crate::outage::cluster_health::OutageKind;
+use crate::outage::handover::resources_in_stop_order;
+use crate::pipeline::snapshot;
 use crate::plan::{ObservedState, Unreachable};
 use crate::playbook::CopyMethod;
 use crate::playbook::expand::{Resource, Store};
 use crate::playbook::resource::{Kind, Script};
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::sanitize::sanitize_line;
 use crate::report::ui::Ui;
 use crate::transport::Connection;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::{self, UnlistedPolicy};
-use crate::workspace::connection::{connect, unlisted_nodes};
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// The time limit for stopping all units. The units of PostgreSQL and Nomad alone allow 120 s and 220 s.
 const STOP_TIMEOUT: Duration = Duration::from_mins(10);
@@ -176,9 +178,9 @@ fn describe_pending_changes(pending: &[String]) -> String {
 
 /// Returns the inventory text without the node, or `None` if the node has already been deleted from
 /// it.
-fn inventory_without_node(workspace: &Workspace, name: &str) -> Result<Option<String>, Failure> {
-    let file_name = workspace.file.display();
-    let Some(host) = workspace.hosts.iter().find(|host| host.name == name) else { return Ok(None) };
+fn inventory_without_node(cluster: &Cluster, name: &str) -> Result<Option<String>, Failure> {
+    let file_name = cluster.file.display();
+    let Some(host) = cluster.hosts.iter().find(|host| host.name == name) else { return Ok(None) };
     let by_hand = |message: String| {
         Err(Failure::new(Reason::Usage, message)
             .hint("remove the node from the inventory manually, then run this command again"))
@@ -188,13 +190,13 @@ fn inventory_without_node(workspace: &Workspace, name: &str) -> Result<Option<St
             "cannot remove {name}: {file_name} defines it in [truenas], not in a [[node]] table"
         ));
     }
-    let Some(text) = workspace.inventory.without_node(name) else {
+    let Some(text) = cluster.inventory.without_node(name) else {
         return by_hand(format!("cannot remove {name}: {file_name} does not use [[node]] tables"));
     };
-    super::validate_edit(&workspace.inventory, &text, &format!("without {name}")).map_err(|failure| {
-        let source = workspace.inventory.source();
-        let index = workspace.inventory.node.iter().position(|node| *node.name == *name);
-        let table = index.and_then(|index| workspace.inventory.written(&format!("node[{index}]")));
+    super::validate_edit(&cluster.inventory, &text, &format!("without {name}")).map_err(|failure| {
+        let source = cluster.inventory.source();
+        let index = cluster.inventory.node.iter().position(|node| *node.name == *name);
+        let table = index.and_then(|index| cluster.inventory.written(&format!("node[{index}]")));
         let at = table.map_or(0, |table| table.span.start);
         let edit = super::InventoryEdit { offset: at, added: 0, removed: source.text.len().saturating_sub(text.len()) };
         edit.map_spans_to_original(source, failure).hint(format!("remove the node and fix these problems in one edit, then run `{HACLUSTER} node remove {name}` again, or `{HACLUSTER} apply` if the node is dead"))
@@ -210,7 +212,7 @@ async fn contact_unlisted_node(
     reached: &mut HostResults<Arc<Connection>>,
     reporter: &Reporter,
 ) -> Result<Option<FormerNode>, Failure> {
-    let (name, needs) = (&args.name, status::group_needs(workspace));
+    let (name, needs) = (&args.name, health::group_needs(workspace));
     let mut observed = connect::observe(workspace, &connect::probers_for(reached), &needs, reporter).await?;
     let unlisted = unlisted_nodes::collect(&workspace.hosts, &observed);
     let recorded = || unlisted.into_iter().find(|node| node.name == *name).map(|node| node.address);

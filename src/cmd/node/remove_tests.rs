@@ -6,6 +6,7 @@ use std::path::Path;
 use super::*;
 use crate::cmd::tests::{TestProject, converged_sections, fake_host_with, load_workspace, quiet_ui};
 use crate::facts::Facts;
+use crate::health;
 use crate::plan::ledger::{Ledger, OwnedResource};
 use crate::playbook::resource::Change;
 
@@ -59,7 +60,7 @@ fn applied_state(workspace: &Workspace) -> ObservedState {
 fn removal_inputs(workspace: &Workspace, name: &str) -> impl PartialEq + std::fmt::Debug + use<> {
     let host = workspace.hosts.iter().rfind(|host| host.name == name).unwrap();
     let units: BTreeSet<String> = units_to_stop(workspace, name).into_iter().collect();
-    let probes = status::group_needs(workspace).remove(name).unwrap().services;
+    let probes = health::group_needs(workspace).remove(name).unwrap().services;
     let declared: Vec<_> = probes.declared.into_keys().collect();
     let roles = ["redis", "sentinel", "k3s", "k3s_node", "nomad", "docker"].map(|role| host.has(role));
     (units, probes.etcd, probes.patroni, probes.k3s, declared, roles)
@@ -79,7 +80,7 @@ fn a_node_missing_from_the_inventory_is_modelled_on_its_own_ledger() {
         for host in original.hosts.iter().filter(|host| !host.is_hypervisor()) {
             let mut workspace = load_workspace(root.join(file));
             // Another machine takes over the roles in the same edit.
-            "replacement".clone_into(&mut workspace.hosts[host.index].name);
+            "replacement".clone_into(&mut workspace.cluster.hosts[host.index].name);
             workspace.add_former_node(&host.name, host.address, &observed).unwrap();
             let name = &host.name;
             assert_eq!(removal_inputs(&workspace, name), removal_inputs(&original, name), "{file}: {name}");
@@ -101,6 +102,6 @@ fn a_short_node_name_does_not_corrupt_the_units_of_a_missing_node() {
     assert!(
         ["keepalived.service", "patroni.service", "etcd-patroni@node9.service"].map(position).is_sorted()
     );
-    let probes = status::group_needs(&workspace).remove("node9").unwrap().services;
+    let probes = health::group_needs(&workspace).remove("node9").unwrap().services;
     assert_eq!(probes.etcd["node9"].client_url, "https://192.168.15.109:2479");
 }

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::node_state::{NodeState, PackageUpdate};
-use crate::cmd::outage::cluster_health::{ClusterHealth, OutageKind};
 use crate::inventory::Host;
+use crate::outage::cluster_health::{ClusterHealth, OutageKind};
 use crate::report::plan::tagged_json;
 use crate::report::sanitize::sanitize_line;
 use crate::report::text::pluralize;

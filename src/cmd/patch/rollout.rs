@@ -8,11 +8,11 @@ use futures_util::future::try_join_all;
 use super::node_plan::NodePlan;
 use super::node_state::{install_script, node_script};
 use crate::base::printed_command::{HACLUSTER, static_message};
-use crate::cmd::outage::Outage;
-use crate::cmd::outage::cluster_health::ClusterHealth;
-use crate::cmd::outage::wait::Wait;
 use crate::exec::{listen_for_stop_signals, wait_for_signals};
 use crate::inventory::Host;
+use crate::outage::Outage;
+use crate::outage::cluster_health::ClusterHealth;
+use crate::outage::wait::Wait;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
 

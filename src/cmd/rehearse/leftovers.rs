@@ -11,11 +11,11 @@ use super::shared::local_error;
 use super::staging::Staging;
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 const MARKER_EXTENSION: &str = "unfinished";
 

@@ -27,13 +27,13 @@ use crate::cmd::rehearse::args::{RehearseArgs, RehearseCommand, SandboxArgs};
 use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::newest_backup;
 use crate::inventory::{self, Inventory};
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
+use crate::project::state_dir::recorded_runs;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::secret::Secret;
 use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::state_dir::recorded_runs;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RehearseArgs) -> Result<Exit, Failure> {
     let has_backup = match args.command {
@@ -143,7 +143,7 @@ fn check_pending_change(
 /// Copies the newest backup, and returns the passphrase that the operator holds for it.
 fn copy_backup(ui: &Ui, globals: &Globals, real: &Workspace, staging: &Staging) -> Result<Secret, Failure> {
     let hosts = backup::require_backup_hosts(real, globals)?;
-    let name = passphrase_name(real).unwrap_or_default();
+    let name = passphrase_name(&real.inventory).unwrap_or_default();
     let passphrase = real.secrets.as_ref().and_then(|secrets| secrets.get(name)).ok_or_else(|| {
         Failure::new(
             Reason::Secrets,

@@ -2,7 +2,6 @@
 
 use crate::inventory::Inventory;
 use crate::report::error::{Failure, Reason};
-use crate::workspace::Workspace;
 
 /// The inventory of the copy. Its name differs from the user's, because its line numbers do.
 pub(super) const INVENTORY: &str = "rehearsal.toml";
@@ -13,8 +12,8 @@ pub(super) fn text_setting<'w>(inventory: &'w Inventory, path: &str) -> Option<&
     inventory.setting(path)?.as_str()
 }
 
-pub(super) fn passphrase_name(workspace: &Workspace) -> Option<&str> {
-    text_setting(&workspace.inventory, "backup.cipher")?.strip_prefix("secret://")
+pub(super) fn passphrase_name(inventory: &Inventory) -> Option<&str> {
+    text_setting(inventory, "backup.cipher")?.strip_prefix("secret://")
 }
 
 pub(super) fn local_error(cause: impl std::fmt::Display) -> Failure {

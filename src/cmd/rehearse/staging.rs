@@ -13,13 +13,14 @@ use crate::cmd::rehearse::sandbox::Sandbox;
 use crate::exec::now;
 use crate::inventory::Inventory;
 use crate::playbook::resource::Kind;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
+use crate::project::state_dir::inventory_state_dir;
+use crate::project::user_files;
 use crate::report::error::{Failure, Reason};
 use crate::secrets::Secrets;
 use crate::secrets::secret::Secret;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::state_dir::inventory_state_dir;
-use crate::workspace::{Workspace, user_files};
+use crate::workspace::Workspace;
 
 /// The packages that drills and upgrades use, although no step may declare them.
 const TOOLS: [&str; 2] = ["nftables", "rsync"];
@@ -118,7 +119,7 @@ impl Drop for Staging {
 /// Generates new secrets. The backup passphrase is the only real one that the copy receives.
 pub(super) fn add_secrets(workspaces: [&Workspace; 2], passphrase: Option<Secret>) -> Result<(), Failure> {
     let mut secrets = Secrets::generate(workspaces[0].name(), now())?;
-    if let Some((name, value)) = passphrase_name(workspaces[1]).zip(passphrase) {
+    if let Some((name, value)) = passphrase_name(&workspaces[1].inventory).zip(passphrase) {
         secrets = secrets.set(name, value);
     }
     let given: Vec<_> = workspaces.iter().flat_map(|workspace| workspace.inventory.secrets_given()).collect();

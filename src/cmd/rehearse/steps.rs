@@ -13,11 +13,11 @@ use crate::base::shell::quote;
 use crate::cmd::rehearse::args::RehearseCommand;
 use crate::cmd::rehearse::sandbox::PAYLOAD_PATH;
 use crate::cmd::runtime::block_on;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
@@ -81,7 +81,7 @@ impl Rehearsal<'_> {
             "runuser -u postgres -- pgbackrest --log-level-stderr=error repo-get backup/{name}/backup.info | grep -q '^.backrest.'"
         );
         if !self.step("Decrypt the backup", &["exec", "--on", host, "--", &decrypt]).await? {
-            let secret = passphrase_name(&self.workspace).unwrap_or_default();
+            let secret = passphrase_name(&self.workspace.inventory).unwrap_or_default();
             self.ui.print(&format!("The secret `{secret}` is not the passphrase of the backups. The real nodes have the right one in /etc/pgbackrest/pgbackrest.conf.\n"))?;
             return Ok(false);
         }

@@ -5,18 +5,18 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::cmd::drill::{not_writable_error, surviving_rows, wait_until_stable};
-use crate::cmd::status;
 use crate::component::patroni::operations::drill;
 use crate::component::postgres::operations::dsn;
+use crate::connection::checkout::UnlistedPolicy;
+use crate::connection::connect;
+use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::exec::Listener;
+use crate::health;
 use crate::playbook::group::GroupId;
 use crate::report::drill::DrillTimeline;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::UnlistedPolicy;
-use crate::workspace::connection::connect;
-use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 
 /// The time that the members have to become healthy, before and after the change.
 const SETTLE_SECONDS: f64 = 120.0;
@@ -56,7 +56,7 @@ pub(super) async fn measure(
 /// Connects to the PostgreSQL members, and creates the table for the test clients.
 async fn prepare_members(ui: &Ui, workspace: &Workspace) -> Result<UnlockedHosts, Failure> {
     let (mut reached, observed) =
-        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+        connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)).await?;
     reached.ok.retain(|name, _| workspace.hosts.iter().any(|host| &host.name == name && host.has("patroni")));
     let primary = GroupId::PATRONI.leader_host(&observed.view);
     let primary = primary.ok_or_else(|| Failure::new(Reason::Host, "the temporary copy has no primary"))?;

@@ -25,11 +25,12 @@ use crate::component::dr::operations::guards;
 use crate::component::pgbackrest::operations::resolve::Request;
 use crate::component::pgbackrest::operations::session::Session;
 use crate::component::pgbackrest::{Instance, TargetTime, cluster_zone};
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
@@ -60,8 +61,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit
 }
 
 /// Returns the value of pgBackRest's option `repo-target-time`.
-fn repository_time(workspace: &Workspace, time: &TargetTime) -> Result<String, Failure> {
-    let (inventory, usage) = (&workspace.inventory, |message: String| Failure::new(Reason::Usage, message));
+fn repository_time(cluster: &Cluster, time: &TargetTime) -> Result<String, Failure> {
+    let (inventory, usage) = (&cluster.inventory, |message: String| Failure::new(Reason::Usage, message));
     if inventory.setting("backup.repository").is_none_or(|repository| repository != "s3") {
         return Err(usage("only a bucket keeps earlier versions of a repository".to_owned())
             .hint("to restore from an off-site copy, set repository = \"s3\" in [backup]"));
@@ -70,15 +71,14 @@ fn repository_time(workspace: &Workspace, time: &TargetTime) -> Result<String, F
     Ok(time.resolve(&zone, jiff::Timestamp::now()).map_err(usage)?.strftime("%F %T+00").to_string())
 }
 
-fn instance(workspace: &Workspace, args: &RestoreArgs) -> Result<Instance, Failure> {
+fn instance(cluster: &Cluster, args: &RestoreArgs) -> Result<Instance, Failure> {
     let of = args.component.as_deref();
-    let instance =
-        Instance::all(&workspace.inventory).into_iter().find(|instance| instance.component() == of);
+    let instance = Instance::all(&cluster.inventory).into_iter().find(|instance| instance.component() == of);
     let instance = instance.ok_or_else(|| {
         let message = format!("{} does not have a PostgreSQL instance with backups", of.unwrap_or_default());
         Failure::new(Reason::Usage, message).hint("omit --component to restore the cluster")
     })?;
-    let hosts = workspace.hosts.iter().filter(|host| instance.runs_on(host));
+    let hosts = cluster.hosts.iter().filter(|host| instance.runs_on(host));
     let names: Vec<&str> = hosts.map(|host| host.name.as_str()).collect();
     match args.on.as_deref().filter(|on| !names.contains(on)) {
         Some(on) => Err(Failure::new(Reason::Usage, format!("{on} does not run {}", instance.title()))

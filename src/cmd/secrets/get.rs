@@ -6,10 +6,10 @@ use serde_json::json;
 
 use super::LoadedSecrets;
 use crate::base::printed_command::HACLUSTER;
+use crate::project::external_secrets;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::CA_SECRET_NAME;
-use crate::workspace::external_secrets;
 
 pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets, file: &Path, name: &str) -> Result<(), Failure> {
     let external = external_secrets::read_one(&loaded.inventory, file, name)?;

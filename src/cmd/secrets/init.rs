@@ -2,14 +2,15 @@
 
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
+use crate::connection::connect;
 use crate::playbook::expand::needs;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
+use crate::project::{operator_key, recovery_key};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::SecretsFileForm;
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{Workspace, operator_key, recovery_key};
+use crate::workspace::Workspace;
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;

@@ -5,12 +5,12 @@ use serde_json::json;
 use super::LoadedSecrets;
 use crate::base::printed_command::HACLUSTER;
 use crate::inventory::SecretReference;
+use crate::project::external_secrets;
 use crate::report::error::Failure;
 use crate::report::problems::format_location;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::secrets::{CA_SECRET_NAME, purpose};
-use crate::workspace::external_secrets;
 
 struct SecretRow {
     name: String,

@@ -22,12 +22,12 @@ use serde_json::json;
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::secrets::args::SecretsCommand;
 use crate::inventory::{Inventory, nearest};
+use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, Secrets, SecretsStore, recover_hint};
-use crate::workspace::options::Globals;
 
-use crate::workspace::{external_secrets, recovery_key, secrets_access};
+use crate::project::{external_secrets, recovery_key, secrets_access};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Exit, Failure> {
     match command {

@@ -7,19 +7,20 @@ use std::process::Command;
 
 use clap::Args;
 
-use super::status;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
+use crate::connection::targets::{Credentials, build_targets, local_path};
+use crate::connection::{connect, ssh_config};
+use crate::health;
 use crate::inventory::Sudo;
 use crate::playbook::group::GroupId;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::SshTarget;
-use crate::workspace::connection::targets::{Credentials, build_targets, local_path};
-use crate::workspace::connection::{connect, ssh_config};
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::{Workspace, tolerant_load};
 use piped_sudo::missing_client;
 
@@ -83,15 +84,15 @@ pub(super) fn exec_as_root(ui: &Ui, workspace: &Workspace, host: &str, command: 
 }
 
 /// Returns the `ssh` command that runs `command` on the node.
-fn ssh_command(workspace: &Workspace, target: &SshTarget, options: &[&str], command: &[String]) -> Command {
+fn ssh_command(cluster: &Cluster, target: &SshTarget, options: &[&str], command: &[String]) -> Command {
     let (ssh, path) =
-        (&workspace.inventory.ssh, |path| local_path(workspace, path).to_string_lossy().into_owned());
+        (&cluster.inventory.ssh, |path| local_path(&cluster.file, path).to_string_lossy().into_owned());
     let key = ssh.key.as_deref().map(path);
     let arguments =
-        match ssh.config.as_deref().zip(workspace.hosts.iter().find(|host| host.name == target.name)) {
+        match ssh.config.as_deref().zip(cluster.hosts.iter().find(|host| host.name == target.name)) {
             Some((file, host)) => [
                 login_options(target, key.as_deref()),
-                ssh_config::overrides(&workspace.inventory, host),
+                ssh_config::overrides(&cluster.inventory, host),
                 vec!["-F".to_owned(), path(file), host.ssh_host.clone()],
             ]
             .concat(),
@@ -104,7 +105,7 @@ fn ssh_command(workspace: &Workspace, target: &SshTarget, options: &[&str], comm
 
 pub(super) fn find_primary(ui: &Ui, workspace: &Workspace) -> Result<String, Failure> {
     let (_, observed) =
-        block_on(connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)))??;
+        block_on(connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)))??;
     let none = || {
         Failure::new(Reason::Unsafe, "PostgreSQL has no primary")
             .hint(format!("check the members with `{HACLUSTER} status`"))

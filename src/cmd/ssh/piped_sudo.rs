@@ -5,9 +5,9 @@ use std::process::{self, Command, ExitStatus, Stdio};
 use std::thread;
 
 use crate::base::shell::words;
+use crate::connection::sudo_password;
 use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
-use crate::workspace::connection::sudo_password;
 
 /// Standard input has the password twice, and then the user's data. The first copy only tests the password, because
 /// sudo would take lines of the data as further attempts. A sudo that needs no password does not consume the second.

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use super::{exit_and_text, group_needs, observe_status};
+use super::exit_and_text;
+use crate::connection::connect;
+use crate::connection::targets::ssh_targets;
 use crate::exec::{HostResults, now};
+use crate::health::{group_needs, observe_status};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::connection::targets::ssh_targets;
 
 /// Prints a report, waits for `seconds`, and repeats. Returns only on an error.
 ///

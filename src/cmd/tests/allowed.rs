@@ -5,7 +5,7 @@ use std::fs;
 use super::saved::{FILE_EDITED, PACKAGE_GONE, SavedPlanFixture};
 use super::{TestProject, converged_sections, fake_host_with, fake_probers};
 use crate::cmd::drift::guards::observe;
-use crate::cmd::pipeline::{ownership, saved};
+use crate::pipeline::{ownership, saved};
 use crate::plan::PlanPermissions;
 use crate::plan::ledger::Ledger;
 use crate::workspace::Workspace;

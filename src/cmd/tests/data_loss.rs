@@ -2,7 +2,7 @@
 
 use super::{TestProject, converged_sections, fake_host_with, fake_probers, quiet_ui};
 use crate::cmd::node::remove::describe_abandoned_stores;
-use crate::cmd::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, take_snapshot};
+use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, take_snapshot};
 use crate::plan::PlanPermissions;
 use crate::plan::ledger::{Ledger, StoreRecord};
 use crate::playbook::resource::Change;

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use super::{TestProject, converged_sections, fake_host_with, fake_probers};
 use crate::cmd::drift::guards::observe;
 use crate::cmd::drift::{assess_drift, exit_status};
-use crate::cmd::lock::run_in_progress;
 use crate::exec::HostResults;
+use crate::health;
 use crate::plan::Selection;
 use crate::report::drift::DriftReport;
 use crate::report::error::Exit;
 use crate::transport::Prober;
+use health::run_in_progress;
 
 async fn check(project: &TestProject, reached: &HostResults<Prober>, trusted: bool) -> DriftReport {
     let workspace = project.workspace();
@@ -127,8 +128,9 @@ async fn guards_run_only_where_a_probe_cannot_write() {
     let one = open();
     let report = check(&project, &fake_probers(&[("n1", one.clone()), ("n2", two.clone())]), false).await;
     assert_eq!(exit_status(&report), Exit::Unreachable);
-    assert!(!one.calls().iter().any(|script| script.contains("test -e /x")));
-    assert!(two.calls().iter().any(|script| script.contains("test -e /x")));
+    let scripts = one.calls().concat();
+    assert_eq!(scripts.matches("test -e /x").count(), 1);
+    assert!(scripts.contains("is_read_only() ? confine('test -e /x')"));
     assert_eq!(lines(&report).len(), 1, "{:?}", lines(&report));
     let trusted = check(&project, &fake_probers(&[("n1", open()), ("n2", two)]), true).await;
     assert_eq!(exit_status(&trusted), Exit::Clean);
@@ -159,7 +161,7 @@ async fn failure_of_a_confined_guard_is_inconclusive() {
     let no = "NONCE item 0\nready\nNONCE done 1";
     insta::assert_snapshot!(findings_for(no, "").await, @"unreadable n1/command:guarded  (the step's guard (its read-only check) failed in the sandbox, where it cannot reach any service; pass --trust-guards if the guard needs a service, or set `sandboxed = true` in the step if it does not)");
     insta::assert_snapshot!(findings_for(no, ", sandboxed = true").await, @"drift n1/command:guarded is missing ()");
-    insta::assert_snapshot!(findings_for("NONCE item 0\n\nNONCE done 1", ", sandboxed = true").await, @"unreadable n1/command:guarded  (this node cannot run the step's guard (its read-only check) in a sandbox (requires unshare, setpriv and lsns); pass --trust-guards to run it without the sandbox)");
+    insta::assert_snapshot!(findings_for("NONCE item 0\n\nNONCE done 1", ", sandboxed = true").await, @"unreadable n1/command:guarded  (this node cannot run the step's guard (its read-only check) in a sandbox (requires namespaces and setpriv); pass --trust-guards to run it without the sandbox)");
     // `sandboxed = false` is not trusted in a user's playbook, so the guard does not run.
     insta::assert_snapshot!(findings_for("", ", sandboxed = false").await, @"
     unreadable n2/command:guarded  (the guard was not run: pass --trust-guards to run it)
@@ -218,7 +220,7 @@ async fn run_in_progress_is_reported() {
     ];
     let observed = observe(&workspace, &fake_probers(&hosts), false, &()).await.unwrap();
     assert_eq!(run_in_progress(&observed), Some("n2 (me on laptop, run r1, process 7, for 0 s)".to_owned()));
-    let status = crate::cmd::status::complete_status(&workspace, &observed, Vec::new());
+    let status = crate::health::complete_status(&workspace, &observed, Vec::new());
     assert_eq!(status.json()["run_in_progress"], "n2 (me on laptop, run r1, process 7, for 0 s)");
     let text = status.text(crate::report::ui::OutputStyle::default());
     assert!(text.contains("A run is in progress on n2 (me on laptop"), "{text}");
@@ -227,7 +229,7 @@ async fn run_in_progress_is_reported() {
 #[tokio::test]
 async fn a_copied_playbook_is_trusted_only_for_its_unchanged_commands() {
     // Parts of an unsandboxed guard, a health check and a query of the effective settings.
-    let commands = ["redis-standby check", "grep -qx PONG", "settings were changed by CONFIG SET"];
+    let commands = ["redis-standby check", "in *PONG", "settings were changed by CONFIG SET"];
     let dir = tempfile::tempdir().unwrap();
     let redis = "[redis]\nhosts = [\"n1\", \"n2\"]\nstandby = true\npersistence = \"1s\"\n";
     std::fs::write(dir.path().join("cluster.toml"), format!("{}{redis}", super::status::INVENTORY)).unwrap();
@@ -236,14 +238,31 @@ async fn a_copied_playbook_is_trusted_only_for_its_unchanged_commands() {
         let copy = crate::base::builtin::text("playbooks/redis.toml")
             .unwrap()
             .replace(edited, &format!("{edited} x"));
+        // The query is in an included template.
+        let copy = if edited == commands[2] {
+            copy.replace("changed-settings.sh.j2\" %}", "changed-settings.sh.j2\" %} x")
+        } else {
+            copy
+        };
         std::fs::write(dir.path().join("playbooks/redis.toml"), copy).unwrap();
         let (workspace, host) =
             (super::load_workspace(dir.path().join("cluster.toml")), super::fake_host(&[]));
         let probers = fake_probers(&[("n1", host.clone())]);
         crate::cmd::drift::guards::observe(&workspace, &probers, false, &()).await.unwrap();
         for command in commands {
-            let has_run = host.calls().iter().any(|script| script.contains(command));
+            let has_run = host.calls().iter().any(|script| script.replace("', '", " ").contains(command));
             assert_eq!(has_run, command != edited, "{command:?} after editing {edited:?}");
         }
+    }
+}
+
+#[test]
+fn a_check_of_a_released_playbook_stays_trusted() {
+    let released = "cmp -s /etc/pgbouncer/userlist.txt /var/lib/hacluster/pgbouncer-userlist.txt";
+    for (check, is_trusted) in [(released, true), ("cmp -s /a /b", false)] {
+        let project = TestProject::new().with_secrets();
+        project.edit_playbook("\"test -e /x\"", &format!("{check:?}, sandboxed = false"));
+        let needs = crate::cmd::drift::guards::safe_needs(&project.workspace(), false);
+        assert_eq!(needs["n1"].checks.contains(check), is_trusted);
     }
 }

@@ -30,16 +30,16 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
+use crate::connection::connect;
 use crate::exec::HostResults;
 use crate::plan::ledger::Ledger;
+use crate::project::options::{Color, Globals};
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::ui::{Ui, UiOptions};
 use crate::secrets::{DecryptionPaths, Secrets, SecretsStore};
 use crate::transport::tests::fake::FakeConnection;
 use crate::transport::{Connection, Output, Prober};
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
-use crate::workspace::options::{Color, Globals};
-use crate::workspace::secrets_access::SecretsAccess;
 
 const INVENTORY: &str = r#"[cluster]
 name = "tiny"
@@ -183,11 +183,8 @@ pub(super) fn fake_host(sections: &[(&str, &str)]) -> FakeConnection {
     FakeConnection::new("fake").on_script(move |script| {
         let mut text = String::new();
         let nonce = script.split_once(", 10, 66, ")?.0.rsplit('\'').find(|word| word.starts_with("hac-"))?;
-        let more = script.split("begin %s\\n' ").skip(1);
-        for name in STANDARD_SECTIONS
-            .into_iter()
-            .chain(more.filter_map(|request| request.lines().next()?.split(' ').nth(1)))
-        {
+        let more = script.lines().filter_map(|line| line.strip_prefix("['")?.split('\'').next());
+        for name in STANDARD_SECTIONS.into_iter().chain(more) {
             let body = all.iter().find(|(known, _)| known == name).map_or("", |(_, body)| body);
             let body = body.replace("NONCE", nonce);
             text.push_str(&format!("{nonce} begin {name}\n{body}\n{nonce} end {name} 0\n"));

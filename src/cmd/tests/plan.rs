@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{TestProject, converged_sections, disconnecting_host, fake_host_with, fake_probers, quiet_ui};
-use crate::cmd::pipeline::describe::PlanReportBuilder;
-use crate::cmd::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, reachability_exit, take_snapshot};
+use crate::connection::connect::check_single_cluster;
 use crate::exec::HostResults;
 use crate::facts::services::etcd::EtcdFact;
 use crate::facts::services::probes::ServiceFacts;
 use crate::facts::{Fact, Facts};
+use crate::pipeline::describe::PlanReportBuilder;
+use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, reachability_exit, take_snapshot};
 use crate::plan::{ObservedState, Unreachable, UnreachableKind};
+use crate::project::options::SelectArgs;
 use crate::report::error::{Exit, Reason};
 use crate::report::plan::PlanReport;
 use crate::report::ui::OutputStyle;
 use crate::transport::Prober;
-use crate::workspace::connection::connect::check_single_cluster;
-use crate::workspace::options::SelectArgs;
 
 /// The probe section of a simulated package installation that removes nothing.
 const APT_SIMULATION: (&str, &str) = ("asks", "NONCE item 0\nInst curl\nNONCE done 0");

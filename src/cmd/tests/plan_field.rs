@@ -1,7 +1,7 @@
 //! Tests of the diff of a single field in a plan.
 
 use super::TestProject;
-use crate::cmd::pipeline::describe::field_diff;
+use crate::pipeline::describe::field_diff;
 use crate::playbook::resource::FieldChange;
 
 /// Changed fields are redacted like files: current secrets, earlier secrets and values that look like secrets

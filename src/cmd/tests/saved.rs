@@ -7,14 +7,14 @@ use std::path::PathBuf;
 
 use super::{TestProject, converged_sections, fake_host_with, fake_probers, quiet_ui};
 use crate::base::span::line_indices;
-use crate::cmd::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, take_snapshot};
-use crate::cmd::pipeline::{ownership, saved};
+use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, take_snapshot};
+use crate::pipeline::{ownership, saved};
 use crate::plan::{PlanPermissions, Selection};
+use crate::project::options::SelectArgs;
 use crate::report::error::{Failure, Reason};
 use crate::secrets::Secrets;
 use crate::transport::tests::fake::FakeConnection;
 use crate::workspace::Workspace;
-use crate::workspace::options::SelectArgs;
 
 /// Two host names, each with the probe output that differs from that of an up-to-date host.
 pub(super) type HostOverrides<'a> = [(&'a str, &'a [(&'a str, &'a str)]); 2];

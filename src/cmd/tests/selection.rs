@@ -1,7 +1,7 @@
 //! Tests of the hosts and resources that a selection covers.
 
 use super::TestProject;
-use crate::workspace::options::SelectArgs;
+use crate::project::options::SelectArgs;
 
 #[test]
 fn selection_concerns_hosts_with_matching_resources() {

@@ -6,12 +6,13 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{load_workspace, quiet_ui};
-use crate::cmd::pipeline::snapshot::reachability_exit;
-use crate::cmd::status::{build_status, exit_and_text};
+use crate::cmd::status::exit_and_text;
 use crate::facts::services::etcd::{EtcdFact, EtcdRow};
 use crate::facts::services::patroni::PatroniFact;
 use crate::facts::services::probes::ServiceFacts;
 use crate::facts::{Fact, Facts, Interface, UnitFact};
+use crate::health::build_status;
+use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::{self, ObservedState};
 use crate::report::error::Exit;
 use crate::report::ui::OutputStyle;
@@ -216,7 +217,7 @@ fn service_is_healthy_if_it_runs_and_passes_its_check() {
     let redis_status = |active: &str, check: i32| {
         let found = observed(|all, unreachable| {
             let mut needs = crate::facts::Needs::default();
-            crate::cmd::status::services::add_status_needs(&workspace, "n1", &mut needs, &|_| true);
+            crate::health::services::add_status_needs(&workspace, "n1", &mut needs, &|_| true);
             let unit = UnitFact { active: active.to_owned(), ..UnitFact::default() };
             let facts = all.get_mut("n1").unwrap();
             facts.units.extend(needs.units.into_iter().map(|name| (name, Fact::Present(unit.clone()))));

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use super::load_workspace;
-use crate::cmd::status::build_status;
 use crate::facts::services::etcd::{EtcdFact, EtcdRow};
 use crate::facts::services::k3s::kubernetes::{CertificateTimes, KubernetesFact};
 use crate::facts::services::probes::ServiceFacts;
 use crate::facts::{Fact, Facts, Health};
+use crate::health::build_status;
 use crate::plan::{ObservedState, Unreachable};
 use crate::report::status::ClusterStatus;
 use crate::report::ui::OutputStyle;

@@ -1,10 +1,10 @@
 //! Tests of `status` for K3s servers.
 
 use super::load_workspace;
-use crate::cmd::status::build_status;
 use crate::facts::services::etcd::{EtcdFact, EtcdRow};
 use crate::facts::services::probes::ServiceFacts;
 use crate::facts::{Fact, Facts, Interface};
+use crate::health::build_status;
 use crate::plan::ObservedState;
 use crate::report::ui::OutputStyle;
 

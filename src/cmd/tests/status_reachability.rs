@@ -11,13 +11,13 @@ use serde_json::json;
 
 use super::status::{FactsByHost, INVENTORY, UnreachableHosts, observed};
 use super::{fake_host, fake_probers, load_workspace};
-use crate::cmd::status::reachability::endpoint::{LISTENERS_QUERY, endpoints};
-use crate::cmd::status::reachability::firewall::{Packet, QUERIES, blocking_firewalls};
-use crate::cmd::status::reachability::{CONNECT_PROGRAM, check};
-use crate::cmd::status::{complete_status, group_needs};
 use crate::component::redis::status::report_query;
 use crate::component::sentinel::status::replication_query;
 use crate::facts::{Fact, Facts, UnitFact};
+use crate::health::reachability::endpoint::{LISTENERS_QUERY, endpoints};
+use crate::health::reachability::firewall::{Packet, QUERIES, blocking_firewalls};
+use crate::health::reachability::{CONNECT_PROGRAM, check};
+use crate::health::{complete_status, group_needs};
 use crate::plan::ObservedState;
 use crate::report::status::ClusterStatus;
 use crate::report::ui::OutputStyle;
@@ -229,7 +229,7 @@ fn the_ingress_vip_is_tested_from_nodes_outside_kubernetes() {
     let mut found = running(&workspace, "0.0.0.0:22", |_, _| ());
     found.view.services.kubernetes.announcers = Some(["n1".to_owned()].into());
     assert_eq!(connections(&workspace, &found), [""; 0]);
-    workspace.hosts[2].roles.retain(|role| !role.starts_with("k3s"));
+    workspace.cluster.hosts[2].roles.retain(|role| !role.starts_with("k3s"));
     assert_eq!(connections(&workspace, &found), ["10.0.0.100:443 n3"]);
 }
 

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::status::{observed, three_node_workspace};
-use crate::cmd::status::build_status;
 use crate::facts::Fact;
+use crate::health::build_status;
 
 /// Returns the problem that `status` reports about synchronous standbys, for members with the given `roles`.
 fn synchronous_problem(config: &Value, roles: &[&str]) -> Option<String> {

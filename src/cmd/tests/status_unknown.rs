@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::status::{member_status, observed, three_node_workspace};
-use crate::cmd::status::{build_status, complete_status, observe_with_retry, timed_out_checks};
+use crate::connection::peer_probe;
 use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::patroni::{self, PatroniEndpoint, PatroniFact};
 use crate::facts::services::peers::PeerFact;
 use crate::facts::{Fact, Needs};
+use crate::health::{build_status, complete_status, observe_with_retry, timed_out_checks};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::report::endpoint::EndpointStatus;
 use crate::report::ui::OutputStyle;
-use crate::workspace::connection::peer_probe;
 
 /// Returns an observation in which the leader, n1, is unreachable. The arguments are the results that n2 gets
 /// when it probes n1, the VIP and the leader lock.

@@ -11,14 +11,15 @@ use super::apply;
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::component::dr::operations::guards;
+use crate::connection::checkout;
+use crate::connection::connect::HostConnections;
 use crate::exec::LockedHosts;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout;
-use crate::workspace::connection::connect::HostConnections;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
 
 /// Upgrade PostgreSQL to the major version set in cluster.toml.
 ///
@@ -56,8 +57,8 @@ const STANDALONE_COMPONENT: &str = "timescaledb";
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;
-    crate::workspace::overrides::check(&workspace)?;
-    crate::workspace::version_pins::check_locked(&workspace)?;
+    crate::workspace::checks::overrides::check(&workspace)?;
+    crate::workspace::checks::version_pins::check_locked(&workspace, &workspace.resources)?;
     guards::check_major_upgrade(&workspace.inventory)?;
     if args.online || args.discard {
         online::run(ui, globals, &workspace, args)
@@ -91,22 +92,22 @@ fn no_primary_error() -> Failure {
 }
 
 /// Fails unless the data can be upgraded from version `current` to the inventory's.
-fn check_versions(workspace: &Workspace, current: u32) -> Result<(), Failure> {
-    let wanted = *workspace.inventory.postgres.version;
+fn check_versions(cluster: &Cluster, current: u32) -> Result<(), Failure> {
+    let wanted = *cluster.inventory.postgres.version;
     if current > wanted {
         let message = format!("cannot downgrade the data from PostgreSQL {current} to {wanted}");
         return Err(Failure::new(Reason::Unsafe, message).hint(format!(
             "set version = {current} in [postgres]; only `{HACLUSTER} upgrade --online` can go back, until its copy is discarded"
         )));
     }
-    unpinned_standalone_error(workspace, current).map_or(Ok(()), Err)
+    unpinned_standalone_error(cluster, current).map_or(Ok(()), Err)
 }
 
 /// Returns an error if the standalone TimescaleDB instance does not pin its PostgreSQL version. That
 /// instance's data is not upgraded, so its version must not change with `postgres.version`.
-fn unpinned_standalone_error(workspace: &Workspace, current: u32) -> Option<Failure> {
-    let host = workspace.hosts.iter().find(|host| host.has(STANDALONE_COMPONENT))?;
-    if workspace.inventory.written(&format!("{STANDALONE_COMPONENT}.version")).is_some() {
+fn unpinned_standalone_error(cluster: &Cluster, current: u32) -> Option<Failure> {
+    let host = cluster.hosts.iter().find(|host| host.has(STANDALONE_COMPONENT))?;
+    if cluster.inventory.written(&format!("{STANDALONE_COMPONENT}.version")).is_some() {
         return None;
     }
     let message = format!(

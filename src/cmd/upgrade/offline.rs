@@ -5,25 +5,27 @@ use std::time::Instant;
 use super::{UpgradeArgs, apply_all, check_versions, lock_members, no_primary_error};
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::backup::{require_backup_hosts, tasks};
+use crate::cmd::consent;
 use crate::cmd::runtime::block_on;
-use crate::cmd::{consent, status};
 use crate::component::patroni::operations::members::PostgresMembers;
 use crate::component::pgbackrest::operations::repository::upgrade_stanza;
 use crate::component::postgres::operations::upgrade::packages::{self, SCRIPT_TIMEOUT};
 use crate::component::postgres::operations::upgrade::script::{
     InterruptedUpgrade, Transfer, interrupted_upgrade, progress_script,
 };
+use crate::connection::{checkout, connect};
 use crate::exec::{DetachedStep, LockedHosts};
 use crate::facts::services::patroni::PatroniFact;
+use crate::health;
 use crate::playbook::group::GroupId;
 use crate::playbook::resource::Script;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::redact::SecretMask;
 use crate::workspace::Workspace;
-use crate::workspace::connection::{checkout, connect};
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::Globals;
 
 /// Rebuilds the planner statistics, which an upgrade does not preserve. Queries are slow without them.
 const ANALYZE_SCRIPT: &str = "systemctl reset-failed hacluster-analyze 2>/dev/null\n\
@@ -102,7 +104,7 @@ struct Upgrade<'a> {
 impl<'a> Upgrade<'a> {
     async fn open(ui: &'a Ui, workspace: &'a Workspace, transfer: Transfer) -> Result<Self, Failure> {
         let (reached, observed) =
-            connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+            connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)).await?;
         let hosts = lock_members(ui, workspace, &reached.ok).await?;
         let running = GroupId::PATRONI.leader_host(&observed.view).and_then(|primary| {
             let patroni = observed.facts.get(&primary)?.services.patroni.as_ref()?.present()?;
@@ -163,9 +165,9 @@ impl<'a> Upgrade<'a> {
     }
 }
 
-async fn find_interrupted(workspace: &Workspace, hosts: &LockedHosts) -> Option<InterruptedUpgrade> {
-    let (script, mut outputs) = (progress_script(&workspace.inventory), Vec::new());
-    for host in workspace.names_with_role("patroni") {
+async fn find_interrupted(cluster: &Cluster, hosts: &LockedHosts) -> Option<InterruptedUpgrade> {
+    let (script, mut outputs) = (progress_script(&cluster.inventory), Vec::new());
+    for host in cluster.names_with_role("patroni") {
         outputs.push((host.to_owned(), hosts.run_checked(host, &script, SCRIPT_TIMEOUT).await.ok()?));
     }
     interrupted_upgrade(&outputs)
@@ -174,7 +176,7 @@ async fn find_interrupted(workspace: &Workspace, hosts: &LockedHosts) -> Option<
 /// Starts rebuilding the planner statistics on the primary.
 async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
     let (reached, observed) =
-        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+        connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)).await?;
     let Some(leader) = GroupId::PATRONI.leader_host(&observed.view) else { return Ok(()) };
     let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "upgrade").await?;
     hosts.run_checked(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(|error| {

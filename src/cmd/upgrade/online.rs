@@ -17,13 +17,13 @@ use crate::component::postgres::operations::import::responses::ImportFinding;
 use crate::component::postgres::operations::upgrade::packages::{self, SCRIPT_TIMEOUT};
 use crate::component::postgres::operations::upgrade::script::Transfer;
 use crate::component::postgres::operations::upgrade::session::{Phase, UpgradeSession};
+use crate::connection::connect;
 use crate::exec::{listen_for_stop_signals, wait_for_signals};
+use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 use crate::workspace::history_entry::HistoryEntry;
-use crate::workspace::options::Globals;
 
 fn retry_hint() -> &'static str {
     static_message!("run `{HACLUSTER} upgrade --online` again to continue")

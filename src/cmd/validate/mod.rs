@@ -7,17 +7,18 @@ use serde_json::json;
 
 use crate::base::problem::{Problem, Problems};
 use crate::component::postgres::operations::tuning_report::untuned_hint;
+use crate::connection::local_files;
 use crate::inventory::Inventory;
 use crate::inventory::Votes;
+use crate::project::build::Build;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure};
 use crate::report::problems;
 use crate::report::text::pluralize;
 use crate::report::ui::Ui;
-use crate::workspace::build::Build;
-use crate::workspace::connection::local_files;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{Workspace, deprecations, outputs, overrides, preview, version_pins};
+use crate::workspace::checks::{overrides, version_pins};
+use crate::workspace::{Workspace, deprecations, outputs, preview};
 
 /// Check the inventory, playbooks and templates.
 ///
@@ -70,7 +71,7 @@ fn further_problems(workspace: &Workspace) -> Vec<Problem> {
         preview::template_problems(workspace),
         outputs::output_problems(workspace),
         overrides::errors(workspace),
-        version_pins::lock_problems(workspace, true),
+        version_pins::lock_problems(workspace, &workspace.resources, true),
         Build::problems(&workspace.builds),
         workspace.warnings(),
     ]

@@ -5,18 +5,18 @@ use serde_json::json;
 use crate::component::registry::sections::LOSSES;
 use crate::exec::{check_journal_formats, last_applied_inventory};
 use crate::inventory::Inventory;
+use crate::project::cluster::Cluster;
+use crate::project::state_dir::inventory_state_dir;
 use crate::report::error::Failure;
 use crate::report::ui::Ui;
-use crate::workspace::Workspace;
-use crate::workspace::state_dir::inventory_state_dir;
 
 /// Prints a warning for each component that tolerates fewer host failures than it did in the last apply from
 /// this machine.
-pub(crate) fn warn_if_reduced(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
-    let state = inventory_state_dir(&workspace.file);
-    check_journal_formats(&state, workspace.name())?;
-    let Some(text) = last_applied_inventory(&state, workspace.name()) else { return Ok(()) };
-    for (title, now, before) in reduced_components(&workspace.inventory, &text) {
+pub(crate) fn warn_if_reduced(ui: &Ui, cluster: &Cluster) -> Result<(), Failure> {
+    let state = inventory_state_dir(&cluster.file);
+    check_journal_formats(&state, cluster.name())?;
+    let Some(text) = last_applied_inventory(&state, cluster.name()) else { return Ok(()) };
+    for (title, now, before) in reduced_components(&cluster.inventory, &text) {
         ui.json(&json!({ "type": "survives_less", "component": title, "now": now, "before": before }))?;
         let (now, before) = (format_losses(&now), format_losses(&before));
         ui.note(&format!(

@@ -7,8 +7,8 @@ use crate::inventory::Host;
 use crate::inventory::declaration::constraints::Runtime;
 use crate::inventory::product::app::{DockerApp, built_in_apps};
 use crate::inventory::tables::DeclaredTable;
+use crate::project::cluster::Cluster;
 use crate::report::error::{Failure, Reason};
-use crate::workspace::Workspace;
 
 const PROGRAM: &str = "/usr/local/sbin/hacluster-app";
 const NOMAD: &str = "/usr/local/sbin/nomad";
@@ -37,8 +37,8 @@ pub(crate) struct Application<'w> {
 }
 
 impl<'w> Application<'w> {
-    pub(crate) fn all(workspace: &'w Workspace) -> Vec<Self> {
-        let containers = DockerApp::all(&workspace.inventory);
+    pub(crate) fn all(cluster: &'w Cluster) -> Vec<Self> {
+        let containers = DockerApp::all(&cluster.inventory);
         let application = |table: DeclaredTable<'w>| {
             let container = containers.iter().find(|app| app.name() == table.text("name"));
             let runtime = container.map_or(Runtime::Kubernetes, |app| {
@@ -52,14 +52,14 @@ impl<'w> Application<'w> {
             Self {
                 table,
                 runtime,
-                nodes: workspace.hosts.iter().filter(can_run).map(|host| &*host.name).collect(),
+                nodes: cluster.hosts.iter().filter(can_run).map(|host| &*host.name).collect(),
             }
         };
-        built_in_apps(&workspace.inventory).into_iter().map(application).collect()
+        built_in_apps(&cluster.inventory).into_iter().map(application).collect()
     }
 
-    pub(crate) fn find(workspace: &'w Workspace, name: &str) -> Result<Self, Failure> {
-        let all = Self::all(workspace);
+    pub(crate) fn find(cluster: &'w Cluster, name: &str) -> Result<Self, Failure> {
+        let all = Self::all(cluster);
         let known = all.iter().map(Self::name).collect::<Vec<_>>().join(", ");
         all.into_iter().find(|app| app.name() == name).ok_or_else(|| {
             let failure = Failure::new(Reason::Usage, format!("the inventory has no application {name:?}"));

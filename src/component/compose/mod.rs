@@ -29,7 +29,7 @@ use crate::base::problem::Problem;
 use crate::inventory::{nearest, template_variables};
 use crate::playbook::LocalInputs;
 use crate::playbook::expand::expand_stores;
-use crate::workspace::local_inputs::LocalRequest;
+use crate::project::local_inputs::LocalRequest;
 use table::{ComposeTable, FILE_TEMPLATE};
 
 enum ComposeFile<'a> {

@@ -83,7 +83,7 @@ fn etcd_layout_hint(inventory: &Inventory, nodes: u32) -> Hint {
             Hint::set("write", "etcd_members", members).in_table("truenas")
         }
         _ if nodes > 3 => "use an odd number of nodes, or write roles = [\"-etcd\"] for one of them".into(),
-        _ => "use an odd number of nodes; three is typical".to_owned(),
+        _ => "use an odd number of nodes; three is typical".into(),
     }
 }
 

@@ -13,13 +13,14 @@ use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::host_agent::{python_command, python_modules};
 use crate::component::pgbackrest::Instance;
+use crate::connection::connect::open_prober;
+use crate::connection::targets::ssh_targets;
+use crate::project::cluster::Cluster;
 use crate::report::error::{Failure, Reason};
 use crate::report::time::unix_now;
 use crate::secrets::redact::redact_text;
 use crate::transport::{ProbeScript, SshTarget};
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect::open_prober;
-use crate::workspace::connection::targets::ssh_targets;
 
 type Modules = &'static [(&'static str, &'static str)];
 
@@ -117,15 +118,15 @@ impl Probe<'_> {
         Ok((response, is_skewed.then_some(offset)))
     }
 
-    fn script(&self, workspace: &Workspace, node: &str) -> ProbeScript {
-        let has_role = |role| workspace.names_with_role(role).contains(&node);
+    fn script(&self, cluster: &Cluster, node: &str) -> ProbeScript {
+        let has_role = |role| cluster.names_with_role(role).contains(&node);
         let name = |instance: &Instance| instance.component().unwrap_or("postgres");
-        let local = Instance::all(&workspace.inventory).into_iter().filter(|one| has_role(one.unit));
+        let local = Instance::all(&cluster.inventory).into_iter().filter(|one| has_role(one.unit));
         let fields = json!({
             "seconds": unix_now() - self.since,
             "ports": local.map(|one| (name(&one), one.port)).collect::<BTreeMap<_, _>>(),
             "component": self.instance.map(name),
-            "has_prometheus": workspace.inventory.is_monitored() && has_role("monitoring"),
+            "has_prometheus": cluster.inventory.is_monitored() && has_role("monitoring"),
         });
         let recorder = RECORDER.map(|name| (name, builtin::template(&format!("recorder/{name}.py"))));
         ProbeScript::read_only(python_command(

@@ -15,8 +15,8 @@ use crate::playbook::group::BUILT_IN_GROUPS;
 use crate::playbook::lint::LINTERS;
 use crate::playbook::render::COMPONENT_FUNCTIONS;
 use crate::playbook::resource::COMPONENT_KINDS;
-use crate::workspace::local_inputs::LOCAL_READER;
-use crate::workspace::secrets_access::COMPONENT_VARIABLES;
+use crate::project::local_inputs::LOCAL_READER;
+use crate::project::secrets_access::COMPONENT_VARIABLES;
 
 /// Passes the components to the engine.
 pub fn register() {

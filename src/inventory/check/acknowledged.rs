@@ -21,7 +21,7 @@ pub(crate) fn known_codes(inventory: &Inventory) -> Vec<Problem> {
             None if code.starts_with("HAC-E") => {
                 "remove the code from `acknowledged_warnings`; errors cannot be acknowledged and must be corrected".into()
             }
-            None => format!("remove the code from `acknowledged_warnings`, or copy the code that `{HACLUSTER} validate` shows"),
+            None => format!("remove the code from `acknowledged_warnings`, or copy the code that `{HACLUSTER} validate` shows").into(),
         };
         let path = format!("cluster.acknowledged_warnings[{index}]");
         inventory.problem("HAC-E017", &path, format!("{code:?} is not the code of a warning")).help(help)

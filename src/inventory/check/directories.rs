@@ -1,4 +1,4 @@
-//! Gives each configurable directory one owner. `workspace::store_checks` covers the stores that a restore
+//! Gives each configurable directory one owner. `workspace::checks::stores` covers the stores that a restore
 //! replaces, such as volumes.
 
 use crate::base::problem::Problem;

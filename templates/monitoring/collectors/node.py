@@ -3,9 +3,11 @@
 
 # {% include "python/embed_hacluster_node.j2" %}
 
+import binascii
 import json
 import re
-import ssl
+from contextlib import suppress
+from datetime import datetime
 from pathlib import Path
 
 from metrics import emit
@@ -14,6 +16,8 @@ from hacluster_node import check, output_of
 
 LEDGER = Path("/var/lib/hacluster/ledger.json")
 K3S_CERTIFICATES = ["server/tls/serving-kube-apiserver.crt", "agent/client-kubelet.crt"]
+# The DER of a certificate's validity (RFC 5280): a sequence of two values, each a UTCTime or a GeneralizedTime.
+VALIDITY = re.compile(rb"\x30[\x1e\x20\x22](\x17\x0d\d{12}Z|\x18\x0f\d{14}Z){2}")
 
 
 def show(units: list[str]) -> list[dict[str, str]]:
@@ -33,11 +37,21 @@ def emit_units(names: list[str]) -> None:
         emit("hacluster_job_unfinished", not has_ended, unit=job["Id"])
 
 
+def expiry_of(pem: bytes) -> float | None:
+    """Reads the first certificate itself, because starting openssl for each file would take most of the time."""
+    with suppress(ValueError):
+        der = binascii.a2b_base64(pem.partition(b"-----BEGIN CERTIFICATE-----")[2].partition(b"-")[0])
+        if validity := VALIDITY.search(der):
+            end = validity[1][2:].decode()
+            century = "" if len(end) == 15 else "19" if end >= "50" else "20"
+            return datetime.fromisoformat(f"{century}{end[:-7]}T{end[-7:]}").timestamp()
+    return None
+
+
 def emit_expiry(path: Path) -> None:
-    end = path.exists() and output_of("openssl", "x509", "-noout", "-enddate", "-in", str(path))
-    if end:
-        expires_at = ssl.cert_time_to_seconds(end.strip().removeprefix("notAfter="))
-        emit("hacluster_certificate_expiry_timestamp_seconds", expires_at, path=str(path))
+    with suppress(OSError):
+        if path.is_file() and (expires_at := expiry_of(path.read_bytes())):
+            emit("hacluster_certificate_expiry_timestamp_seconds", expires_at, path=str(path))
 
 
 def writable_ext4_mounts() -> dict[str, str]:
@@ -76,9 +90,8 @@ def main() -> None:
     certificates = {
         Path(name) for kind, name, _ in entries if kind in ("certificate", "file") and name.endswith(".crt")
     }
-    with check("certificates"):
-        for path in sorted(certificates) + [Path("/var/lib/rancher/k3s", name) for name in K3S_CERTIFICATES]:
-            emit_expiry(path)
+    for path in sorted(certificates) + [Path("/var/lib/rancher/k3s", name) for name in K3S_CERTIFICATES]:
+        emit_expiry(path)
 
 
 if __name__ == "__main__":

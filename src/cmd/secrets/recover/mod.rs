@@ -20,25 +20,28 @@ use report::Report;
 use survey::{Sighting, Survey};
 
 use crate::base::printed_command::HACLUSTER;
-use crate::cmd::pipeline::snapshot;
 use crate::cmd::runtime::block_on;
+use crate::connection::connect;
 use crate::exec::now;
 use crate::inventory::Inventory;
+use crate::pipeline::snapshot;
 use crate::plan::ObservedState;
+use crate::project::cluster::Cluster;
+use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
+use crate::project::{external_secrets, operator_key};
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::secrets::age::AgeError;
 use crate::secrets::{BUILTIN_SECRETS, Salvage, Secrets, SecretsError, generation_number};
-use crate::workspace::connection::connect;
-use crate::workspace::options::Globals;
-use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::{Workspace, external_secrets, operator_key};
+use crate::workspace::Workspace;
+use std::path::Path;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
     let _lock = workspace.store.lock()?;
     let existing = load_existing(ui, &workspace)?;
-    workspace.store.check_recipients().map_err(|error| recipients_failure(&workspace, error))?;
+    workspace.store.check_recipients().map_err(|error| recipients_failure(&workspace.file, error))?;
     let survey = Survey::new(&workspace);
     let (names, needs) = (snapshot::managed_host_names(&workspace), survey.needs(&workspace.hosts));
     let (_, observed) = block_on(connect::connect_and_observe(ui, &workspace, &names, &needs))??;
@@ -73,7 +76,7 @@ fn load_existing(ui: &Ui, workspace: &Workspace) -> Result<Option<Secrets>, Fail
     }
 }
 
-fn recipients_failure(workspace: &Workspace, error: SecretsError) -> Failure {
+fn recipients_failure(file: &Path, error: SecretsError) -> Failure {
     let SecretsError::Age { source: AgeError::NoMatchingKey { .. } | AgeError::NoIdentity { .. }, .. } =
         error
     else {
@@ -81,7 +84,7 @@ fn recipients_failure(workspace: &Workspace, error: SecretsError) -> Failure {
     };
     let message = format!(
         "cannot recover secrets: no key on this machine belongs to `recipients` in [secrets] of {}",
-        workspace.file.display()
+        file.display()
     );
     Failure::new(Reason::Secrets, message).hint(match operator_key::default_public_key() {
         Some(key) => format!("replace the lost key in `recipients` with your new one: \"{key}\""),
@@ -91,13 +94,13 @@ fn recipients_failure(workspace: &Workspace, error: SecretsError) -> Failure {
 }
 
 fn recover(
-    workspace: &Workspace,
+    cluster: &Cluster,
     survey: &Survey<'_>,
     observed: &ObservedState,
     existing: Option<&Secrets>,
     allow_missing: bool,
 ) -> Result<Recovery, Failure> {
-    check_cluster(workspace, observed)?;
+    check_cluster(cluster, observed)?;
     let generation = observed
         .ledger_heads()
         .map(|(_, head)| generation_number(head.secrets.as_deref()))
@@ -107,10 +110,10 @@ fn recover(
         Salvage { trusted: survey.common_authorities(observed)?, generation, ..Salvage::default() };
     let current =
         existing.filter(|file| observed.find_outdated_secrets(file).is_none() && salvage.is_related_to(file));
-    let given: Vec<String> = workspace.inventory.secrets_given().into_iter().map(|one| one.name).collect();
+    let given: Vec<String> = cluster.inventory.secrets_given().into_iter().map(|one| one.name).collect();
     let used = survey.used_names();
     let mut outcomes = BTreeMap::new();
-    for name in required_names(&workspace.inventory, &used, &given) {
+    for name in required_names(&cluster.inventory, &used, &given) {
         let is_in = |file: Option<&Secrets>| file.is_some_and(|file| file.get(&name).is_some());
         let sightings = if is_in(current) { Vec::new() } else { survey.sightings(&name, observed) };
         let unread = survey.unread_files(&name, observed);
@@ -130,7 +133,7 @@ fn recover(
     let reissue: Vec<&str> = reissued.map(|(name, _)| name.as_str()).collect();
     let secrets = match current {
         Some(current) => salvage.complete(current, &reissue),
-        None => salvage.rebuild(workspace.name(), now(), existing, &reissue)?,
+        None => salvage.rebuild(cluster.name(), now(), existing, &reissue)?,
     };
     Ok(Recovery { secrets, outcomes })
 }
@@ -156,15 +159,15 @@ fn unread_failure(name: &str, files: &[String]) -> Failure {
 }
 
 /// Refuses hosts that were never set up, or that belong to a different cluster.
-fn check_cluster(workspace: &Workspace, observed: &ObservedState) -> Result<(), Failure> {
-    if let Some((host, head)) = observed.ledger_heads().find(|(_, head)| head.cluster != workspace.name()) {
+fn check_cluster(cluster: &Cluster, observed: &ObservedState) -> Result<(), Failure> {
+    if let Some((host, head)) = observed.ledger_heads().find(|(_, head)| head.cluster != cluster.name()) {
         let message = format!(
             "cannot recover secrets: {host} belongs to cluster {}, not {}",
             head.cluster,
-            workspace.name()
+            cluster.name()
         );
         return Err(Failure::new(Reason::Foreign, message)
-            .hint(format!("check the cluster name and the addresses in {}", workspace.file.display())));
+            .hint(format!("check the cluster name and the addresses in {}", cluster.file.display())));
     }
     if observed.ledger_heads().next().is_none() {
         let message = "cannot recover secrets: hacluster has not set up any reachable node";

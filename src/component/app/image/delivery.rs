@@ -17,10 +17,10 @@ use crate::base::printed_command::HACLUSTER;
 use crate::exec::{Delivery, Event, EventSink, upload_file};
 use crate::inventory::product::app::DockerApp;
 use crate::playbook::expand::Resource;
+use crate::project::build::Build;
+use crate::project::state_dir::inventory_state_dir;
 use crate::transport::Connection;
 use crate::workspace::Workspace;
-use crate::workspace::build::Build;
-use crate::workspace::state_dir::inventory_state_dir;
 
 type Links = BTreeMap<String, Arc<Connection>>;
 

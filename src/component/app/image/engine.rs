@@ -14,8 +14,8 @@ use tokio::process::Command;
 use crate::base::shell::{quote, words};
 use crate::exec::{Deadline, upload_file};
 use crate::facts::HOST_STATE_DIR;
+use crate::project::build::BuildContext;
 use crate::transport::Connection;
-use crate::workspace::build::BuildContext;
 
 const FUNCTIONS: &str = include_str!("engine.sh");
 /// The time limit for a build or for the transfer of an image.

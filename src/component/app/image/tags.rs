@@ -10,9 +10,11 @@ use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::exec::probe_all;
 use crate::facts::{Facts, Needs};
+use crate::inventory::Host;
 use crate::inventory::product::app::DockerApp;
 use crate::plan::ObservedState;
 use crate::playbook::resource::Kind;
+use crate::project::cluster::Cluster;
 use crate::secrets::secret::Secret;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
@@ -31,9 +33,9 @@ pub(crate) struct TagState {
 }
 
 impl TagState {
-    pub(crate) fn read(app: &DockerApp<'_>, workspace: &Workspace, facts: &BTreeMap<String, Facts>) -> Self {
+    pub(crate) fn read(app: &DockerApp<'_>, hosts: &[Host], facts: &BTreeMap<String, Facts>) -> Self {
         let (mut state, image) = (Self::default(), short_name(tagged(app.table.text("image"))));
-        for host in workspace.hosts.iter().filter(|host| app.runs_on(host)) {
+        for host in hosts.iter().filter(|host| app.runs_on(host)) {
             let Some(facts) = facts.get(&host.name) else { continue };
             let list = facts.query_outputs.get(LIST_IMAGES).and_then(|list| list.present());
             for line in list.into_iter().flat_map(|list| list.lines()) {
@@ -75,9 +77,9 @@ fn is_digest(text: &str) -> bool {
         .is_some_and(|hex| hex.len() == 64 && hex.bytes().all(|c| c.is_ascii_hexdigit()))
 }
 
-pub(crate) fn add_needs(workspace: &Workspace, needs: &mut BTreeMap<String, Needs>) {
-    let apps = DockerApp::standalone(&workspace.inventory);
-    for host in workspace.hosts.iter().filter(|host| apps.iter().any(|app| app.runs_on(host))) {
+pub(crate) fn add_needs(cluster: &Cluster, needs: &mut BTreeMap<String, Needs>) {
+    let apps = DockerApp::standalone(&cluster.inventory);
+    for host in cluster.hosts.iter().filter(|host| apps.iter().any(|app| app.runs_on(host))) {
         needs.entry(host.name.clone()).or_default().queries.insert(LIST_IMAGES.to_owned());
     }
 }
@@ -115,7 +117,7 @@ pub(crate) async fn examine(
     let mut seen = BTreeSet::new();
     apps.retain(|app| !workspace.is_destroying && seen.insert(app.table.text("image")));
     let states: Vec<TagState> =
-        apps.iter().map(|app| TagState::read(app, workspace, &observed.facts)).collect();
+        apps.iter().map(|app| TagState::read(app, &workspace.hosts, &observed.facts)).collect();
     let checks = apps.iter().zip(&states).map(|(app, state)| warning(workspace, app, state, probers));
     let warnings = futures_util::future::join_all(checks).await.into_iter().flatten().collect();
     let peer_digest = |(app, state): (&DockerApp<'_>, &TagState)| {

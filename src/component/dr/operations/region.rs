@@ -7,6 +7,7 @@ use futures_util::future::try_join_all;
 
 use crate::base::shell::quote;
 use crate::component::dr::facts::{RegionState, probe_script};
+use crate::connection::{checkout, connect};
 use crate::exec::Deadline;
 use crate::exec::{HostResults, LockedHosts, now, probe_all};
 use crate::facts::Needs;
@@ -17,7 +18,6 @@ use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
-use crate::workspace::connection::{checkout, connect};
 
 const PROGRAM: &str = "/usr/local/sbin/hacluster-region";
 const SCRIPT_TIMEOUT: Duration = Duration::from_mins(10);

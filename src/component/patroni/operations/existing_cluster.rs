@@ -8,9 +8,9 @@ use futures_util::future::try_join_all;
 use super::adopt;
 use super::adopt::{AdoptionState, PatroniOwner};
 use crate::base::printed_command::HACLUSTER;
+use crate::connection::unlocked_hosts::UnlockedHosts;
+use crate::project::cluster::Cluster;
 use crate::report::error::{Failure, Reason};
-use crate::workspace::Workspace;
-use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -22,9 +22,9 @@ pub(crate) struct ExistingCluster {
 
 impl ExistingCluster {
     /// Queries every member, and fails if the cluster cannot be adopted safely.
-    pub(crate) async fn inspect(hosts: &UnlockedHosts, workspace: &Workspace) -> Result<Self, Failure> {
-        let port = workspace.inventory.postgres.port;
-        let members = workspace.names_with_role("patroni").into_iter();
+    pub(crate) async fn inspect(hosts: &UnlockedHosts, cluster: &Cluster) -> Result<Self, Failure> {
+        let port = cluster.inventory.postgres.port;
+        let members = cluster.names_with_role("patroni").into_iter();
         let query_member = async |name: &str| {
             let output = hosts.run_checked(name, &adopt::probe_script(port), COMMAND_TIMEOUT).await?;
             let state = serde_json::from_str(&output);
@@ -33,7 +33,7 @@ impl ExistingCluster {
         };
         let states = try_join_all(members.map(query_member)).await?;
         let (leader, replicas) = primary_and_replicas(&states)?;
-        check_data_directories(&states, workspace.inventory.postgres.data.as_deref().unwrap_or_default())?;
+        check_data_directories(&states, cluster.inventory.postgres.data.as_deref().unwrap_or_default())?;
         Ok(Self { leader, replicas })
     }
 

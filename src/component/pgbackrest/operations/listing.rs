@@ -13,12 +13,12 @@ use super::recovery_agent;
 use crate::base::printed_command::HACLUSTER;
 use crate::component::pgbackrest::archiver::Archiver;
 use crate::component::pgbackrest::{Backups, Catalog, Damage, Instance};
+use crate::connection::connect;
 use crate::facts::{Fact, Facts, Needs};
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
 use crate::transport::Connection;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 
 /// The backups of one instance.
 pub(crate) struct Listing {

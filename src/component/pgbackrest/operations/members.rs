@@ -7,9 +7,9 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::base::printed_command::HACLUSTER;
+use crate::connection::host_agent::HostAgent;
 use crate::exec::Deadline;
 use crate::report::error::{Failure, Reason};
-use crate::workspace::connection::host_agent::HostAgent;
 
 /// The state of the PostgreSQL instance on one host.
 #[derive(Debug, Clone, Default, Deserialize)]

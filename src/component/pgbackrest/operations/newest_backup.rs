@@ -14,11 +14,11 @@ use serde_json::Value;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::pgbackrest::info::{StanzaInfo, reader_command};
+use crate::connection::connect;
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
 use crate::transport::Connection;
 use crate::workspace::Workspace;
-use crate::workspace::connection::connect;
 
 const PARALLEL_FILES: usize = 4;
 const FILE_TIMEOUT: Duration = Duration::from_hours(1);

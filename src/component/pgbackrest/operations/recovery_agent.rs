@@ -7,9 +7,9 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use crate::component::pgbackrest::{Catalog, Instance};
+use crate::connection::host_agent::HostAgent;
 use crate::report::error::Failure;
 use crate::transport::Connection;
-use crate::workspace::connection::host_agent::HostAgent;
 
 /// Starts an agent whose requests are the methods of the Python class `Restore`.
 pub(crate) async fn start(host: &str, link: &Connection, instance: &Instance) -> Result<HostAgent, Failure> {

@@ -13,11 +13,11 @@ use crate::base::shell::quote;
 use crate::component::pgbackrest::{
     Catalog, History, Lsn, RecoveryPlan, RecoveryStop, Target, Unresolvable, cluster_zone, format_time,
 };
+use crate::connection::host_agent::HostAgent;
 use crate::exec::{Event, EventSink as _};
 use crate::inventory::Inventory;
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
-use crate::workspace::connection::host_agent::HostAgent;
 
 /// The number of segments that one search request downloads.
 const BATCH: usize = 8;

@@ -10,6 +10,9 @@ use super::members::{MemberState, Members};
 use super::recovery_agent;
 use crate::base::printed_command::HACLUSTER;
 use crate::component::pgbackrest::Instance;
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::host_agent::HostAgent;
+use crate::connection::{connect, no_host_error};
 use crate::exec::{
     Event, EventSink as _, LockedHosts, StopSignals, listen_for_stop_signals, wait_for_signals,
 };
@@ -17,9 +20,6 @@ use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::{self, UnlistedPolicy};
-use crate::workspace::connection::host_agent::HostAgent;
-use crate::workspace::connection::{connect, no_host_error};
 use crate::workspace::history_entry::HistoryEntry;
 
 pub(crate) struct Session<'a> {

@@ -11,9 +11,9 @@ use super::session::Session;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::pgbackrest::operations::repository::{repository_host, upgrade_stanza};
+use crate::connection::host_agent::HostAgent;
 use crate::exec::{StopSignals, wait_for_signals};
 use crate::report::error::{Exit, Failure};
-use crate::workspace::connection::host_agent::HostAgent;
 
 /// The timeout of the backup that follows a restore, which allows for terabytes over a slow link.
 const BACKUP_TIMEOUT: Duration = Duration::from_hours(48);

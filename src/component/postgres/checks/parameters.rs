@@ -121,7 +121,7 @@ pub(crate) fn unknown_names(inventory: &Inventory) -> Vec<Problem> {
             let help = match is_valid_name(&plain) {
                 _ if !plain.contains('.') => unknown_parameter_hint(&plain, major),
                 true => format!("did you mean {plain}?").into(),
-                false => "use the form NAME or EXTENSION.NAME".to_owned(),
+                false => "use the form NAME or EXTENSION.NAME".into(),
             };
             Some(("HAC-E030", message, help))
         }

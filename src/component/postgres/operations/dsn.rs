@@ -6,20 +6,20 @@ use serde_json::{Value, json};
 use crate::base::escape;
 use crate::base::printed_command::HACLUSTER;
 use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresInstance};
+use crate::project::cluster::Cluster;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::Workspace;
 
 /// Prints the URL of each database and the command that shows its owner's password.
-pub(crate) fn print_urls(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
-    let inventory = &workspace.inventory;
+pub(crate) fn print_urls(ui: &Ui, cluster: &Cluster) -> Result<(), Failure> {
+    let inventory = &cluster.inventory;
     if inventory.postgres.database.is_empty() {
         let failure = Failure::new(Reason::Usage, "the inventory declares no database");
         return Err(failure.hint("add [[postgres.database]] with a name and an owner"));
     }
     let context = inventory.context();
     for database in &inventory.postgres.database {
-        let url = database_url(workspace, database);
+        let url = database_url(cluster, database);
         let user = context["postgres"]["user"].as_array().into_iter().flatten();
         let is_owner =
             |user: &&Value| user["name"] == *database.owner && user["instance"] == database.instance.as_str();
@@ -35,17 +35,17 @@ pub(crate) fn print_urls(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> 
 }
 
 /// Returns the URL for connecting to the primary as the superuser, without a password.
-pub(crate) fn superuser_url(workspace: &Workspace) -> String {
-    primary_url(workspace, "postgres", "postgres")
+pub(crate) fn superuser_url(cluster: &Cluster) -> String {
+    primary_url(cluster, "postgres", "postgres")
 }
 
-fn database_url(workspace: &Workspace, database: &PostgresDatabase) -> String {
+fn database_url(cluster: &Cluster, database: &PostgresDatabase) -> String {
     if database.instance == PostgresInstance::Cluster {
-        return primary_url(workspace, &database.owner, &database.name);
+        return primary_url(cluster, &database.owner, &database.name);
     }
     let instance = database.instance.as_str();
-    let port = &workspace.inventory.context()[instance]["port"];
-    let host = workspace
+    let port = &cluster.inventory.context()[instance]["port"];
+    let host = cluster
         .hosts
         .iter()
         .find(|host| host.has(instance))
@@ -59,11 +59,11 @@ fn database_url(workspace: &Workspace, database: &PostgresDatabase) -> String {
 
 /// Returns a URL that reaches the primary: through the VIP if there is one, and otherwise by
 /// listing all members for the client to try.
-fn primary_url(workspace: &Workspace, user: &str, database: &str) -> String {
-    let port = workspace.inventory.postgres.port;
-    let members = workspace.hosts.iter().filter(|host| host.has("postgres"));
+fn primary_url(cluster: &Cluster, user: &str, database: &str) -> String {
+    let port = cluster.inventory.postgres.port;
+    let members = cluster.hosts.iter().filter(|host| host.has("postgres"));
     let members: Vec<String> = members.map(|host| format!("{}:{port}", host.address)).collect();
-    let (hosts, extra_options) = match workspace.inventory.vip.database {
+    let (hosts, extra_options) = match cluster.inventory.vip.database {
         Some(vip) => (format!("{vip}:{port}"), ""),
         None => (members.join(","), "&target_session_attrs=read-write"),
     };

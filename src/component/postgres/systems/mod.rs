@@ -13,7 +13,7 @@ use crate::inventory::product::postgres::objects::{PostgresDatabase, PostgresIns
 use crate::inventory::product::postgres::{Packages, SynchronousMode};
 use crate::inventory::{Host, Inventory};
 use crate::plan::ObservedState;
-use crate::workspace::Workspace;
+use crate::project::cluster::Cluster;
 
 /// The inventory together with the facts of the reachable hosts.
 #[derive(Debug, Clone, Copy)]
@@ -24,8 +24,8 @@ pub struct SystemCompatibility<'a> {
 }
 
 impl<'a> SystemCompatibility<'a> {
-    pub(crate) fn new(workspace: &'a Workspace, observed: &'a ObservedState) -> Self {
-        Self { inventory: &workspace.inventory, hosts: &workspace.hosts, facts: &observed.facts }
+    pub(crate) fn new(cluster: &'a Cluster, observed: &'a ObservedState) -> Self {
+        Self { inventory: &cluster.inventory, hosts: &cluster.hosts, facts: &observed.facts }
     }
 
     /// Returns the problems that would make a run fail halfway, so that they are reported before

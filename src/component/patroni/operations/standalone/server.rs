@@ -9,12 +9,12 @@ use serde_json::Value;
 use super::SERVER_FUNCTIONS;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
+use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::inventory::product::postgres::existing::is_configurable;
+use crate::project::cluster::Cluster;
 use crate::report::error::{Failure, Reason};
 use crate::secrets::scram;
 use crate::secrets::secret::Secret;
-use crate::workspace::Workspace;
-use crate::workspace::connection::unlocked_hosts::UnlockedHosts;
 
 const PROBE_TIMEOUT: Duration = Duration::from_mins(2);
 /// Allows for a checkpoint, a shutdown, Patroni's start and a rollback.
@@ -44,12 +44,12 @@ pub(crate) struct StandaloneServer {
 
 impl StandaloneServer {
     /// Returns the standalone server on the cluster's members, if there is one.
-    pub(crate) async fn find(hosts: &UnlockedHosts, workspace: &Workspace) -> Result<Option<Self>, Failure> {
-        let (port, sql) = (workspace.inventory.postgres.port, quote(include_str!("server.sql")));
+    pub(crate) async fn find(hosts: &UnlockedHosts, cluster: &Cluster) -> Result<Option<Self>, Failure> {
+        let (port, sql) = (cluster.inventory.postgres.port, quote(include_str!("server.sql")));
         let script =
             format!("{SERVER_FUNCTIONS}find_server {port} || exit 0\nquery {sql} && list_extensions");
         let mut found: Option<Self> = None;
-        for host in workspace.names_with_role("patroni") {
+        for host in cluster.names_with_role("patroni") {
             let output = hosts.run_checked(host, &script, PROBE_TIMEOUT).await?;
             let Some((state, extensions)) = output.split_once('\n') else { continue };
             if let Some(first) = found {
@@ -68,9 +68,9 @@ impl StandaloneServer {
     }
 
     /// Fails if the inventory does not describe this server, or if the adoption would lock out a client.
-    pub(crate) fn check(&self, workspace: &Workspace, superuser_password: &Secret) -> Result<(), Failure> {
-        let mut fixes = self.inventory_fixes(&workspace.inventory.context()["postgres"]);
-        if workspace.hosts.iter().any(|host| host.name == self.host && host.failover_priority == 0) {
+    pub(crate) fn check(&self, cluster: &Cluster, superuser_password: &Secret) -> Result<(), Failure> {
+        let mut fixes = self.inventory_fixes(&cluster.inventory.context()["postgres"]);
+        if cluster.hosts.iter().any(|host| host.name == self.host && host.failover_priority == 0) {
             fixes.push(format!(
                 "give {} a failover_priority above 0, because it becomes the primary",
                 self.host
@@ -130,10 +130,10 @@ impl StandaloneServer {
     pub(crate) async fn check_replicas(
         &self,
         hosts: &UnlockedHosts,
-        workspace: &Workspace,
+        cluster: &Cluster,
     ) -> Result<(), Failure> {
         let (script, mut fixes) = (self.replica_check_script(), Vec::new());
-        for host in workspace.names_with_role("patroni").into_iter().filter(|host| *host != self.host) {
+        for host in cluster.names_with_role("patroni").into_iter().filter(|host| *host != self.host) {
             let output = hosts.run_checked(host, &script, PROBE_TIMEOUT).await?;
             fixes.extend(output.lines().map(|fix| format!("{host}: {fix}")));
         }

@@ -10,18 +10,18 @@ use super::worker_log::{LOG_COMMAND, last_worker_error};
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::host_agent::{agent_command, python_modules};
+use crate::connection::checkout::{self, UnlistedPolicy};
+use crate::connection::connect;
+use crate::connection::host_agent::HostAgent;
 use crate::exec::{Operation, OperationOutcome, Provenance, listen_for_stop_signals, wait_for_signals};
 use crate::facts::Needs;
 use crate::inventory::Inventory;
 use crate::playbook::group::GroupId;
+use crate::project::state_dir::inventory_state_dir;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::task_progress::TaskProgress;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::checkout::{self, UnlistedPolicy};
-use crate::workspace::connection::connect;
-use crate::workspace::connection::host_agent::HostAgent;
-use crate::workspace::state_dir::inventory_state_dir;
 
 /// The agent's modules. Each module is listed after the modules that it imports.
 pub(crate) const MODULES: &[(&str, &str)] = python_modules!(

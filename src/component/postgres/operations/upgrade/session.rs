@@ -14,13 +14,13 @@ use crate::component::host_agent::{agent_command, python_modules};
 use crate::component::pgbackrest::operations::repository::upgrade_stanza;
 use crate::component::pgbackrest::server_modules;
 use crate::component::postgres::operations::import::session::MODULES as IMPORT_MODULES;
+use crate::connection::host_agent::HostAgent;
 use crate::exec::LockedHosts;
 use crate::playbook::group::GroupId;
 use crate::report::error::{Failure, Reason};
 use crate::report::task_progress::TaskProgress;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-use crate::workspace::connection::host_agent::HostAgent;
 
 /// Each module is listed after the modules that it imports.
 const MODULES: &[(&str, &str)] = python_modules!(
