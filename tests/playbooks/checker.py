@@ -7,6 +7,7 @@ import tempfile
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import hacluster_checker as checker
 
@@ -48,6 +49,14 @@ class CheckerTest(unittest.TestCase):
             for written, expected in [(valid, True), (expired, False)]:
                 (self.directory / name).write_text(f"{written}.00 0\n")
                 self.assertEqual(self.decisions("", None, is_pair=True), [expected], name)
+
+    def test_only_a_primary_with_a_starting_replica_starts_the_wake_up_unit(self):
+        for is_primary, state, starts in [(True, "starting", 1), (True, "streaming", 0), (False, "starting", 0)]:
+            database = checker.Database({})
+            database.request = {"/primary": is_primary, "/cluster": {"members": [{"state": state}]}}.get
+            with mock.patch.object(checker, "execute") as execute:
+                database.wake_starting_replicas()
+            self.assertEqual(execute.call_count, starts)
 
     def start_server(self, check):
         server = multiprocessing.get_context("fork").Process(target=checker.serve, args=("database", "root", check))
