@@ -42,6 +42,7 @@ fn component_graph_renders_in_every_format() {
         "postgres patroni",
         "patroni databases",
         "patroni keepalived",
+        "node-checker keepalived",
         "postgres timescaledb",
         "base leader-placement",
         "pki leader-placement",
@@ -54,7 +55,7 @@ fn component_graph_renders_in_every_format() {
     let mermaid = render("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 nodes, "), "{mermaid}");
     let svg = render("svg");
-    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (11, 15), "{svg}");
+    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (12, 16), "{svg}");
 }
 
 #[test]

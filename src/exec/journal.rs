@@ -16,6 +16,7 @@ use crate::base::format_version;
 
 /// The format version of journals and operation records, stored in the first line of each file.
 pub(super) const VERSION: u32 = 1;
+pub(super) const KEPT_RUNS: usize = 5000;
 
 /// One line of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,6 +88,19 @@ impl InterruptedRun {
     }
 }
 
+/// Keeps the newest runs. A journal that cannot be removed does not stop a run.
+fn remove_oldest_journals(directory: &Path) {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut journals: Vec<_> = entries
+        .filter(|entry| entry.path().extension().is_some_and(|extension| extension == "jsonl"))
+        .filter_map(|entry| Some((entry.metadata().ok()?.modified().ok()?, entry.path())))
+        .collect();
+    journals.sort();
+    for (_, path) in journals.iter().rev().skip(KEPT_RUNS) {
+        let _ = fs::remove_file(path);
+    }
+}
+
 /// The journal of one run.
 #[derive(Debug)]
 pub(super) struct Journal {
@@ -104,6 +118,7 @@ impl Journal {
         let mut options = OpenOptions::new();
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let file = options.create(true).append(true).open(dir.join(format!("{run}.jsonl")))?;
+        remove_oldest_journals(&dir);
         File::open(&dir)?.sync_all()?;
         Ok(Self { file })
     }

@@ -66,3 +66,19 @@ fn the_position_lists_one_step_per_host() {
     assert_eq!(position(&["a/x", "b/x"]), "a/x, b/x");
     assert_eq!(position(&["a/x", "a/y", "b/x", "c/x", "d/x", "e/x"]), "a/x, b/x, c/x, d/x and 2 more");
 }
+
+#[test]
+fn only_the_newest_runs_are_kept() {
+    let state = tempfile::tempdir().unwrap();
+    let oldest = Journal::open(state.path(), "cold", "oldest").unwrap();
+    oldest.file.set_modified(std::time::UNIX_EPOCH).unwrap();
+    let runs = runs_dir(state.path(), "cold");
+    for number in 1..KEPT_RUNS {
+        File::create(runs.join(format!("{number}.jsonl"))).unwrap();
+    }
+    Journal::open(state.path(), "cold", "newest").unwrap();
+    assert_eq!(
+        (fs::read_dir(&runs).unwrap().count(), runs.join("oldest.jsonl").exists()),
+        (KEPT_RUNS, false)
+    );
+}

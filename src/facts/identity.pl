@@ -58,6 +58,12 @@ sub disks {
         print "disk=$point @{[ (unpack 'Q*', $answer)[4, 9, 5, 6, 2] ]}\n";
     }
     print @mounts;
+    my %is_mounted = map { (split)[1] => 1 } lines('/proc/1/mounts');
+    for my $point (grep { !$is_mounted{$_} } map { m{^\s*[^#\s]\S*\s+(/\S*?)/*\s} } lines('/etc/fstab')) {
+        $point =~ s/\\([0-7]{3})/chr oct $1/ge;
+        # The kernel lists a mount point without its symbolic links.
+        print "unmounted=$point\n" if $point ne '/' && (stat $point)[0] == (stat "$point/..")[0];
+    }
 }
 
 # rtnetlink(7): AF_NETLINK is 16, RTM_GETADDR 22, NLM_F_REQUEST | NLM_F_DUMP 0x301, RTM_NEWADDR 20.

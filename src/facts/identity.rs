@@ -36,6 +36,9 @@ pub struct HostIdentity {
     /// The file systems that hacluster writes to.
     #[serde(skip)]
     pub disks: Vec<Disk>,
+    /// The mount points in `/etc/fstab` on which nothing is mounted.
+    #[serde(skip)]
+    pub unmounted: Vec<String>,
     /// The holder of the host's lock, if a run is in progress.
     #[serde(skip)]
     pub holder: Option<LockHolder>,

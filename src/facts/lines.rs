@@ -49,6 +49,7 @@ pub(super) fn parse_identity<'a>(rows: impl Iterator<Item = &'a str>) -> HostIde
             "address" => found.add_address(&value),
             "interface" => drop(found.interface_mut(&value)),
             "disk" => found.add_disk(&value),
+            "unmounted" => found.unmounted.push(value),
             "mount" => found.add_mount(&value),
             _ => hardware_rows.push((key, value)),
         }

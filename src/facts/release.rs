@@ -59,7 +59,7 @@ pub const FEATURES: &[PatroniFeature] = &[
     PatroniFeature {
         name: "member_slots_ttl",
         since: (4, 0),
-        consequence: "the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized",
+        consequence: "a replica that is offline during a failover may have to be reinitialized, unless [backup] archives the WAL",
         is_relevant: |hosts| hosts.len() > 1,
     },
 ];

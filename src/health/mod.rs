@@ -2,11 +2,15 @@
 //!
 //! This layer uses only read-only connections (probers), so it cannot change a node.
 
+mod certificates;
 pub(crate) mod disks;
+mod new_client;
 pub(crate) mod outages;
 pub(crate) mod reachability;
 pub(crate) mod services;
 pub(crate) mod stores;
+pub(crate) mod takeover;
+mod units;
 
 use std::collections::BTreeMap;
 
@@ -16,6 +20,7 @@ use crate::exec::{EventSink, HostResults};
 use crate::facts::{Facts, Health, Needs, View};
 use crate::health::disks::nearly_full_warnings;
 use crate::inventory::Host;
+use crate::pipeline::preflight::data_dirs::missing_mounts;
 use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::ObservedState;
 use crate::playbook::expand::{Resource, needs};
@@ -147,9 +152,15 @@ pub(crate) fn build_status(workspace: &Workspace, observed: &ObservedState) -> C
     let routers = workspace.virtual_routers();
     let (inventory, hosts, facts) = (&workspace.inventory, &workspace.hosts, &observed.facts);
     let cluster = StatusContext { inventory, hosts, routers: &routers, view, facts };
+    // Causes come before the problems that follow from them.
+    status.troubles.extend(facts.iter().flat_map(|(host, facts)| missing_mounts(workspace, host, facts)));
+    status.add(certificates::section(&workspace.resources, observed));
     for section in SECTIONS {
         status.add(section(&cluster));
     }
+    status.add(new_client::section(&cluster));
+    status.add(takeover::section(&cluster));
+    status.troubles.extend(units::problems(&workspace.resources, observed, &status.services));
     status.add(stores::section(&workspace.stores, facts, view.now));
     add_node_findings(&mut status, view, facts);
     status
@@ -162,7 +173,11 @@ fn add_node_findings(status: &mut ClusterStatus, view: &View, facts: &BTreeMap<S
     let mut found = HealthFindings::default();
     for ServiceStatus { host, unit, health, state, .. } in &status.services {
         if !view.unreachable.contains(host) {
-            found.add(*health, format!("{unit} on {host} {state}"));
+            let cause = facts
+                .get(host)
+                .filter(|_| *health == Health::Unhealthy)
+                .and_then(|facts| units::explanation(host, unit, facts));
+            found.add(*health, format!("{unit} on {host} {state}{}", cause.unwrap_or_default()));
         }
     }
     status.troubles.extend(found.problems);

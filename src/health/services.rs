@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::reachability::endpoint;
-use super::stores;
+use super::{certificates, new_client, stores, units};
 use crate::component::k3s::manifest::Manifest;
 use crate::component::registry::sections;
 use crate::facts::reading::is_timeout;
 use crate::facts::{Fact, Facts, Health, Needs};
 use crate::plan::ObservedState;
 use crate::playbook::expand::{Resource, Store};
-use crate::playbook::resource::{Kind, ResourceKind as _, Unit, UnitState};
+use crate::playbook::resource::{ResourceKind as _, Unit};
 use crate::report::faults::ServicePlacement;
 use crate::report::status::{KUBERNETES, ServiceStatus};
 use crate::workspace::Workspace;
@@ -31,16 +31,8 @@ fn is_application(resource: &Resource) -> bool {
 }
 
 fn unit_resources(workspace: &Workspace) -> impl Iterator<Item = (&Resource, &str, &Unit)> {
-    let declared = workspace
-        .resources
-        .iter()
-        .filter(|resource| workspace.inventory.declares(&resource.playbook) || is_application(resource));
-    declared.filter_map(|resource| match &resource.kind {
-        Kind::Unit(unit) if unit.state == Some(UnitState::Started) => {
-            Some((resource, resource.host()?, &**unit))
-        }
-        _ => None,
-    })
+    units::started_units(&workspace.resources)
+        .filter(|(resource, ..)| workspace.inventory.declares(&resource.playbook) || is_application(resource))
 }
 
 /// Returns each Kubernetes manifest, with its component and the nodes that can query it.
@@ -85,8 +77,9 @@ pub(crate) fn add_status_needs(
     needs: &mut Needs,
     trusted: &dyn Fn(&Resource) -> bool,
 ) {
+    units::add_needs(&workspace.resources, host, needs);
+    certificates::add_needs(&workspace.resources, host, needs);
     for (resource, _, unit) in unit_resources(workspace).filter(|(_, on, _)| *on == host) {
-        needs.units.insert(unit.full_name());
         if let Some(check) = unit.healthy.as_ref().filter(|check| check.is_passive() || trusted(resource)) {
             needs.add_check(check);
         }
@@ -101,6 +94,7 @@ pub(crate) fn add_status_needs(
     stores::add_needs(&workspace.stores, host, is_trusted, needs);
     if let Some(host) = workspace.hosts.iter().find(|known| known.name == host) {
         sections::add_status_needs(&workspace.inventory, host, needs);
+        new_client::add_needs(&workspace.inventory, host, needs);
         endpoint::add_needs(&workspace.inventory, host, needs);
     }
 }
@@ -135,8 +129,7 @@ fn is_pending_addition(
     (resource, host, unit): (&Resource, &str, &Unit),
 ) -> bool {
     let fact = observed.facts.get(host).and_then(|facts| facts.units.get(&unit.full_name())?.present());
-    let is_applied =
-        |resource: &Resource| observed.ledger(host).is_some_and(|ledger| ledger.has_resource(&resource.id));
+    let is_applied = |resource: &Resource| observed.is_applied(host, &resource.id);
     let is_applied_sibling = |(other, on, its_unit): (&Resource, &str, &Unit)| {
         on == host && component_of(other, its_unit) == component_of(resource, unit) && is_applied(other)
     };

@@ -154,6 +154,7 @@ impl InventoryDraft {
         };
         format!(
             "{head}tuning = \"oltp\" # sized for each node: see `hacluster explain tuning`\n\
+             watchdog = \"software\" # resets the primary's machine if Patroni hangs\n\
              {major}\n# Example application. `hacluster status --dsn` prints its connection string.\n\
              [[postgres.user]]\nname = \"app\"\n\n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n"
         )
@@ -295,9 +296,10 @@ mod tests {
         [recorder]
 
         [postgres]
-        preset  = "fast"                  # failover speed: see `hacluster explain postgres.preset`
-        tuning  = "oltp"                  # sized for each node: see `hacluster explain tuning`
-        version = 15
+        preset   = "fast"                 # failover speed: see `hacluster explain postgres.preset`
+        tuning   = "oltp"                 # sized for each node: see `hacluster explain tuning`
+        watchdog = "software"             # resets the primary's machine if Patroni hangs
+        version  = 15
 
         # Example application. `hacluster status --dsn` prints its connection string.
         [[postgres.user]]

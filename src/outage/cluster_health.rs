@@ -61,7 +61,8 @@ pub(crate) struct ClusterHealth<'a> {
 }
 
 impl<'a> ClusterHealth<'a> {
-    pub(crate) fn new(workspace: &'a Workspace, observed: ObservedState) -> Self {
+    pub(crate) fn new(workspace: &'a Workspace, mut observed: ObservedState) -> Self {
+        observed.view = health::takeover::view_with_obstacles(workspace, &observed);
         Self { workspace, status: health::build_status(workspace, &observed), observed }
     }
 

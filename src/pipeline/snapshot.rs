@@ -113,6 +113,7 @@ pub(crate) async fn take_snapshot(
     let mut reading = reading.select(workspace, &options.selection);
     reading.effects.extend(warnings);
     reading.effects.extend(public_addresses::warnings(workspace, &reading.observed));
+    reading.effects.extend(requirements::watchdog_warning(workspace, &reading.observed));
     run_preflight_checks(workspace, &mut reading, reached, sink).await;
     if reading.selected_changes().next().is_some() {
         let findings = Box::pin(outdated_checkout::examine(workspace, &reading.observed, &reached.ok)).await;

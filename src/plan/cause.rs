@@ -28,7 +28,7 @@ pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeC
         _ => {}
     }
     // An orphaned resource is never drift, because only a configuration change can orphan a resource.
-    if matches!(assessment.kind, Kind::Gone(_)) {
+    if matches!(assessment.kind, Kind::Gone(_)) || is_renewal(assessment) {
         return ChangeCause::Pending;
     }
     // Some resource kinds only detect objects that no configuration can declare, so their changes are always
@@ -54,6 +54,11 @@ pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeC
         // the desired state. Both count as drift.
         _ => ChangeCause::Drift,
     }
+}
+
+/// Returns whether the only change is that a certificate is due for renewal, which needs no edit on the host.
+pub(super) fn is_renewal(assessment: &Assessment) -> bool {
+    matches!((&assessment.kind, &assessment.change), (Kind::Certificate(_), Change::Update(fields)) if fields.iter().all(|field| field.name == "valid"))
 }
 
 /// Returns whether `other` differs from the last applied fields, or has a sensitive field (such as a content
@@ -96,6 +101,7 @@ pub fn change_reason(
         return orphan.reason.clone();
     }
     match (change_cause(assessment, ledger), ledger) {
+        _ if is_renewal(assessment) => "because it is due for renewal".to_owned(),
         (ChangeCause::Drift, _) | (ChangeCause::Both, None) => "drift: changed outside hacluster".to_owned(),
         (ChangeCause::Unknown, _) | (ChangeCause::Pending, None) => FIRST_APPLY_REASON.to_owned(),
         (ChangeCause::Pending, Some(ledger)) if !ledger.resources.contains_key(&*assessment.id) => {

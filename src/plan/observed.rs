@@ -27,6 +27,11 @@ pub struct ObservedState {
 }
 
 impl ObservedState {
+    /// Returns whether the ledger of `host` has the resource `id`.
+    pub(crate) fn is_applied(&self, host: &str, id: &str) -> bool {
+        self.ledger(host).is_some_and(|ledger| ledger.has_resource(id))
+    }
+
     pub fn new(facts: BTreeMap<String, Facts>, unreachable: BTreeMap<String, Unreachable>, now: u64) -> Self {
         let mut observed = Self { facts, unreachable, ..Self::default() };
         observed.update(BTreeMap::new(), now);

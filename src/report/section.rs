@@ -27,6 +27,11 @@ impl<'a> StatusContext<'a> {
         self.hosts.iter().filter(move |host| host.has(role))
     }
 
+    /// Returns the output of `query` on `host`, if the query succeeded.
+    pub fn query_output(&self, host: &str, query: &str) -> Option<&'a str> {
+        self.facts.get(host)?.query_outputs.get(query)?.present().map(String::as_str)
+    }
+
     /// Returns the hosts on which `query` timed out.
     pub fn hosts_with_timeout(&self, query: &str) -> Vec<&'a str> {
         let slow = self.facts.iter().filter(|(_, facts)| facts.has_query_timed_out(query));

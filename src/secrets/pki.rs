@@ -14,8 +14,8 @@ use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificat
 
 use crate::secrets::secret::Secret;
 
-/// The validity of the CA: ten years, so that it outlives the machines that it serves.
-const CA_VALIDITY_DAYS: u64 = 3650;
+/// The validity of the CA: twenty years, so that it outlives the machines and their certificates.
+const CA_VALIDITY_DAYS: u64 = 7300;
 /// How far certificates are backdated, because the clock of a new machine may be behind.
 const BACKDATE: Duration = Duration::from_hours(1);
 const SECONDS_PER_DAY: u64 = 86_400;

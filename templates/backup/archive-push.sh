@@ -26,8 +26,18 @@ queue_missing_segments() {
     done
 }
 
+# A placeholder for a skipped timeline must not replace the history that its primary has archived.
+is_archived_placeholder() {
+    case $file in *.history) grep -qs '^# reserved' "$file" ;; *) false ;; esac &&
+        timeout 15 pgbackrest --stanza="$stanza" --no-archive-async archive-get "${file##*/}" pg_wal/archived-history &&
+        rm pg_wal/archived-history
+}
+
 ! is_shutdown_overdue || exit 1
-pgbackrest --stanza="$stanza" archive-push "$file" &
+! is_archived_placeholder || exit 0
+# The asynchronous process would push every waiting file, including a placeholder.
+case $file in *.history | *.partial) set -- --no-archive-async ;; *) set -- ;; esac
+pgbackrest --stanza="$stanza" "$@" archive-push "$file" &
 push=$!
 {
     while sleep 1 && [ -d /proc/$push ]; do
@@ -38,6 +48,8 @@ watcher=$!
 wait $push
 result=$?
 kill $watcher 2>/dev/null
+# Two promotions can end a timeline in the same segment. Recovery reads neither copy of the incomplete file.
+case $result:$file in 45:*.partial) exit 0 ;; esac
 # PostgreSQL takes a status above 125 for a crash of the command.
 [ $result -eq 0 ] || exit $((result > 125 ? 1 : result))
 case $file in *.history) queue_missing_segments ;; esac

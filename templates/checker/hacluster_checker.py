@@ -18,12 +18,14 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import lru_cache
 from http.client import OK, HTTPException
 from pathlib import Path
+from typing import Any
 
-from hacluster_clients import PATRONI_CA, request_patroni, verifying_tls
+from hacluster_clients import PATRONI_CA, request_json, request_patroni, verifying_tls
 from hacluster_node import Json, execute, http_request, read_object
 
 PIPES = Path("/run/hacluster-checker")
@@ -82,10 +84,18 @@ def responds(url: str, timeout: float, *tls_paths: str) -> bool:
     return False
 
 
+def publish(name: str, text: str) -> None:
+    with suppress(OSError):
+        (PIPES / f"{name}.new").write_text(text)
+        (PIPES / f"{name}.new").replace(PIPES / name)
+
+
 class Database:
+    """Decides whether this node may hold the database VIP."""
+
     def __init__(self, settings: Json) -> None:
         self.settings = settings
-        self.checks = 0
+        self.checks = self.timeline = 0
 
     def request(self, path: str) -> Json:
         """Returns nothing unless Patroni responds with status 200."""
@@ -96,7 +106,12 @@ class Database:
         return {}
 
     def is_leader(self) -> bool:
-        return bool(self.request("/primary") or (self.settings["has_regions"] and self.request("/standby-leader")))
+        status = self.request("/primary") or (self.settings["has_regions"] and self.request("/standby-leader"))
+        if status and status.get("timeline", self.timeline) != self.timeline:
+            self.timeline = status["timeline"]
+            # keepalived adds this to a priority of 100, and the sum must lie between 1 and 254.
+            publish("priority", f"{(self.timeline + 99) % 254 - 99}\n")
+        return bool(status)
 
     def last_callback(self) -> tuple[bool, str, str]:
         """Returns whether Patroni's callback ran within the last two seconds, its event and the role."""
@@ -129,11 +144,82 @@ class Database:
             return True
         return False
 
-    def wake_starting_replicas(self) -> None:
-        if self.request("/primary"):
-            members = self.request("/cluster").get("members", [])
-            if any(member.get("state") == "starting" for member in members):
-                execute("systemctl", "start", "--no-block", "patroni-wake-replica.service")
+
+class Member:
+    """Watches this node's Patroni member, for the faults that Patroni does not repair."""
+
+    def __init__(self, settings: Json) -> None:
+        self.settings = settings
+        # The timeline on which this member was the primary at Patroni's last response, or 0.
+        self.primary_timeline = 0
+        # The number of consecutive checks at which this member did not stream from a running leader.
+        self.detached_checks = 0
+        self.restarted_for_timeline = 0
+
+    def request(self, url: str) -> Any:
+        with suppress(OSError):
+            return request_json("GET", url, 2, current_tls(PATRONI_CA))
+        return None
+
+    def check(self) -> float:
+        """Returns the seconds until the next check."""
+        cluster = self.request(self.settings["patroni"] + "/cluster")
+        if cluster is None:
+            self.help_detached_replica(None)
+            return self.stop_replaced_primary() if self.primary_timeline else 5
+        members = {member["name"]: member for member in cluster["members"]}
+        own = members.pop(self.settings["name"], {})
+        timeline = own.get("timeline", 0) if own.get("role") == "leader" else 0
+        if timeline and (timeline != self.primary_timeline or any(map(is_behind, members.values()))):
+            execute("systemctl", "start", "--no-block", "patroni-wake-replica.service")
+        self.primary_timeline = timeline
+        leader = next((member for member in members.values() if member["role"] == "leader"), None)
+        self.help_detached_replica(leader if own.get("state") != "streaming" else None)
+        return 5
+
+    def help_detached_replica(self, leader: Json | None) -> None:
+        """Lets restore_command read the leader's WAL, if this member has not streamed it at two checks in a row."""
+        status = (leader and self.request(leader["api_url"])) or {}
+        position = status.get("xlog", {}).get("location")
+        streaming = [row["application_name"] for row in status.get("replication", []) if row["state"] == "streaming"]
+        is_detached = bool(position) and self.settings["name"] not in streaming
+        self.detached_checks = self.detached_checks + 1 if is_detached else 0
+        history = self.request(self.settings["patroni"] + "/history") if self.detached_checks > 1 else None
+        if history is None:
+            (PIPES / "archive-permit").unlink(missing_ok=True)
+            return
+        ends = [*(row[:2] for row in history), (status["timeline"], position)]
+        publish("archive-permit", f"{uptime():.0f}\n" + "".join(f"{timeline} {end}\n" for timeline, end in ends))
+        if self.detached_checks > 5 and self.restarted_for_timeline != status["timeline"] and self.has_diverged(history):
+            print("restarting Patroni, so that it rewinds this replica", flush=True)
+            self.restarted_for_timeline = status["timeline"]
+            execute("systemctl", "try-restart", "--no-block", "patroni.service")
+
+    def has_diverged(self, history: list[list[Any]]) -> bool:
+        """Patroni decides on a rewind before a crashed replica has replayed its own WAL, and does not check again."""
+        own = self.request(self.settings["patroni"] + "/patroni") or {}
+        position = 0 if own.get("pause") else own.get("xlog", {}).get("replayed_location") or 0
+        return any(timeline == own.get("timeline") and position > end for timeline, end, *_ in history)
+
+    def stop_replaced_primary(self) -> float:
+        """Kills a primary whose Patroni does not respond, once another member has been promoted."""
+        with ThreadPoolExecutor() as pool:
+            primaries = pool.map(self.request, [f"{url}/primary" for url in self.settings["peers"]])
+        if not any(status and status.get("timeline", 0) > self.primary_timeline for status in primaries):
+            return 0.5
+        # Without etcd, a working Patroni cannot list the members either.
+        if responds(self.settings["patroni"] + "/liveness", 0.5, PATRONI_CA):
+            return 1
+        if execute(*self.settings["ready_command"]).returncode == 0:
+            print("killing PostgreSQL: Patroni does not respond, and another member is the primary", flush=True)
+            execute("systemctl", "kill", "--signal=KILL", "patroni.service")
+            self.primary_timeline = 0
+        return 5
+
+
+def is_behind(replica: Json) -> bool:
+    """Before Patroni 3.0.4, the state of a streaming replica is `running`."""
+    return replica.get("state") == "starting" or (replica.get("state") != "streaming" and replica.get("lag") != 0)
 
 
 @contextmanager
@@ -171,11 +257,11 @@ def serve(name: str, reader: str, check: Callable[[], bool]) -> None:
         os.close(pipe)
 
 
-def repeat(seconds: float, task: Callable[[], None]) -> None:
+def repeat(task: Callable[[], float]) -> None:
     while True:
-        time.sleep(seconds)
-        with supervised(task.__name__):
-            task()
+        with supervised(task.__qualname__):
+            pause = task()
+        time.sleep(pause)
 
 
 def notify_systemd(message: bytes) -> None:
@@ -195,7 +281,7 @@ def main(settings: Json) -> str:
         (PIPES / name).unlink(missing_ok=True)
     threads = [threading.Thread(target=serve, args=(name, *checks[name]), daemon=True) for name in settings["vips"]]
     if settings["has_replicas"]:
-        threads.append(threading.Thread(target=repeat, args=(20, database.wake_starting_replicas), daemon=True))
+        threads.append(threading.Thread(target=repeat, args=(Member(settings).check,), daemon=True))
     for thread in threads:
         thread.start()
     while all(thread.is_alive() for thread in threads):

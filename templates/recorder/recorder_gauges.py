@@ -20,17 +20,21 @@ IGNORED_MOUNTS = re.compile(r"/(run|dev|sys|proc|tmp)(/|$)|/var/lib/(docker|kube
 SERVER_GAUGES = """
 select 'connections' kind, 'connections' subject, 'postgres'::text "database", count(*)::numeric "value",
   (current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int)::numeric "limit",
-  null::text "sql"
+  null::text "sql", (select string_agg(client, ', ') from (
+    select format('%s has %s', concat_ws('/', usename, nullif(application_name, '')), count(*)) client
+    from pg_stat_activity where backend_type = 'client backend'
+    group by usename, application_name order by count(*) desc limit 3) largest) obstacles
 from pg_stat_activity where backend_type = 'client backend'
 union all
 select 'transaction_ids', format('transaction IDs of %I', datname), datname, age(datfrozenxid), 2144000000,
-  'VACUUM (FREEZE)'
+  'VACUUM (FREEZE)', null
 from pg_database
 -- The age always grows up to this setting, at which autovacuum resets it.
 where datallowconn and age(datfrozenxid) > current_setting('autovacuum_freeze_max_age')::int
 union all
 select 'slot', format('WAL of the slot %s', slot_name), 'postgres', pg_current_wal_lsn() - restart_lsn,
-  pg_size_bytes(current_setting('max_slot_wal_keep_size')), format('SELECT pg_drop_replication_slot(%L)', slot_name)
+  pg_size_bytes(current_setting('max_slot_wal_keep_size')), format('SELECT pg_drop_replication_slot(%L)', slot_name),
+  null
 from pg_replication_slots where safe_wal_size is not null and not pg_is_in_recovery()
 """
 
@@ -51,16 +55,19 @@ with filled(sequence, relation, attnum) as (
   select seqrelid, "value", format('the column %I.%s.%I', current_database(), relation::regclass, attname) subject,
     2::numeric ^ (8 * attlen - 1) - 1 "limit",
     format('ALTER TABLE %s ALTER %I TYPE bigint; ALTER SEQUENCE %s AS bigint', relation::regclass, attname,
-      seqrelid::regclass) "sql"
+      seqrelid::regclass) "sql",
+    (select string_agg(distinct replace(pg_describe_object(classid, objid, 0), 'rule _RETURN on ', ''), ', ')
+      from pg_depend where (refclassid, refobjid, refobjsubid) = ('pg_class'::regclass, relation, used.attnum)
+      and classid::regclass::text in ('pg_rewrite', 'pg_policy', 'pg_trigger', 'pg_proc')) obstacles
   from sequences join used on sequence = seqrelid
   join pg_attribute a on (attrelid, a.attnum) = (relation, used.attnum)
   where atttypid in ('int2'::regtype, 'int4'::regtype) and attinhcount = 0
 )
-select 'sequence' kind, subject, current_database() "database", "value", "limit", "sql" from (
+select 'sequence' kind, subject, current_database() "database", "value", "limit", "sql", obstacles from (
   table limits union all
   select seqrelid, "value", format('the sequence %I.%s', current_database(), seqrelid::regclass), bound,
     format('ALTER SEQUENCE %s AS bigint NO %sVALUE', seqrelid::regclass,
-      case when seqincrement > 0 then 'MAX' else 'MIN' end)
+      case when seqincrement > 0 then 'MAX' else 'MIN' end), null
   from sequences s where not exists (select from limits l where l.seqrelid = s.seqrelid and "limit" <= bound)
 ) every where "value" > 0 and "limit" between 1 and 1e18 order by "value" / "limit" desc limit 20
 """

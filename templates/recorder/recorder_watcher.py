@@ -3,13 +3,16 @@
 up          another node responds as the primary
 primary     this node responds as the primary
 blocked     this node is the primary, and its commits wait for a synchronous standby
-down        no primary responds
+down        no primary responds, or it refuses new clients
 off         this node is not running
 unobserved  the watcher is not running, or the region is a standby
 """
 
 import re
 import select
+import socket
+import ssl
+import threading
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -32,6 +35,47 @@ REPEAT = 3600
 PING = """select pg_postmaster_start_time(), case when current_setting('synchronous_commit') in ('off', 'local') then ''
 else current_setting('synchronous_standby_names') end"""
 WAITING_COMMITS = "select pid, xact_start from pg_stat_activity where wait_event = 'SyncRep'"
+
+# The errors that every new client gets, unlike a wrong password of the watcher's own role.
+REFUSAL = re.compile(r"certificate verify failed|server certificate for .*|remaining connection slots|too many clients")
+SSL_REQUEST = bytes.fromhex("0000000804d2162f")
+
+
+class NewClients(threading.Thread):
+    """Opens new, verified connections, because an open one survives an expired certificate and a full server."""
+
+    def __init__(self) -> None:
+        super().__init__(daemon=True)
+        self.address = ""
+        # The current error, by the kind of its event.
+        self.refusals: dict[str, str] = {}
+
+    def connect(self, login: Json) -> None:
+        psycopg2.connect(connect_timeout=TIMEOUT, **login).close()
+
+    def verify_pooler(self, login: Json) -> None:
+        """The pooler accepts only the applications' users, so this ends after the TLS handshake."""
+        if port := store.settings().get("pooler_port"):
+            tls = ssl.create_default_context(cafile=login["sslrootcert"])
+            tls.check_hostname = login["sslmode"] == "verify-full"
+            tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
+            with socket.create_connection((login["host"], port), TIMEOUT) as connection:
+                connection.sendall(SSL_REQUEST)
+                connection.recv(1)
+                tls.wrap_socket(connection, server_hostname=login["host"]).unwrap().close()
+
+    def run(self) -> None:
+        while True:
+            time.sleep(2 if self.refusals else 15)
+            refusals = {}
+            for kind, attempt in [("clients_refused", self.connect), ("pooler_refused", self.verify_pooler)]:
+                try:
+                    if self.address:
+                        attempt(member.primary_login(self.address))
+                except (psycopg2.Error, OSError) as error:
+                    if found := REFUSAL.search(str(error)):
+                        refusals[kind] = str(error)[found.start() :].splitlines()[0].partition(" (_ssl")[0]
+            self.refusals = refusals
 
 
 class Session:
@@ -68,8 +112,11 @@ class History:
         self.unwritten: list[tuple[str, Json]] = []
 
     def set_state(self, at: float, state: str, standbys: str = "") -> None:
-        if (state, standbys) != (self.last["state"], self.last.get("standbys")) or at > self.last["time"] + REPEAT:
-            self.last = {"time": at, "state": state, "standbys": standbys}
+        record = {"time": at, "state": state, "standbys": standbys}
+        if state == "up" and not (member.data_directory() / "postmaster.pid").exists():
+            record["is_member_stopped"] = True
+        if record != self.last | {"time": at} or at > self.last["time"] + REPEAT:
+            self.last = record
             self.unwritten.append(("states", self.last))
 
     def add_event(self, at: float, kind: str, **fields: object) -> None:
@@ -91,6 +138,8 @@ class Watcher:
     def __init__(self) -> None:
         self.history, self.addresses = History(), store.settings()["addresses"]
         self.sessions: list[Session] = []
+        self.new_clients = NewClients()
+        self.refusals: dict[str, str] = {}
         self.server: object = None
         self.responded, self.dialed = time.time() + START_GRACE, 0.0
         self.waiting: dict[object, float] = {}
@@ -114,7 +163,9 @@ class Watcher:
             self.history.set_state(self.responded, "down")
         self.server, self.responded = server, now
         oldest = min(self.waiting.values(), default=now)
-        if not member.is_primary():
+        if "clients_refused" in self.refusals:
+            self.history.set_state(now, "down")
+        elif not member.is_primary():
             self.history.set_state(now, "up", standbys)
         elif now - oldest > MIN_SILENCE:
             self.history.set_state(max(oldest, self.history.last["time"]), "blocked", standbys)
@@ -153,6 +204,7 @@ class Watcher:
             for other in self.sessions:
                 if other is not session and other.query == PING:
                     self.close(other)
+            self.new_clients.address = session.connection.info.host
             self.on_response(*rows[0])
         elif rows is not None:
             self.waiting = {commit: self.waiting.get(commit, time.time()) for commit in rows}
@@ -188,7 +240,11 @@ class Watcher:
             self.history.set_state(now if self.history.last["state"] == "down" else self.responded, "down")
 
     def run(self) -> None:
+        self.new_clients.start()
         while True:
+            known, self.refusals = self.refusals, self.new_clients.refusals
+            for kind in self.refusals.keys() - known:
+                self.history.add_event(time.time(), kind, subject=kind, text=self.refusals[kind])
             self.observe()
             if self.oom_kills != (kills := oom_kills()):
                 self.oom_kills = kills

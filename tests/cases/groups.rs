@@ -68,6 +68,7 @@ impl GroupCaseInput {
             "unread" => Fact::Unreadable("not read".to_owned()),
             "empty" => Fact::Present(EtcdFact::default()),
             _ => Fact::Present(EtcdFact {
+                is_damaged: false,
                 is_rebuilt: false,
                 applied_index: 0,
                 has_data: true,

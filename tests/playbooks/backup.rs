@@ -159,7 +159,7 @@ case "$*" in
 *repo-ls*archive/*) cat "$HERE/archive" ;;
 *repo-ls*) echo backup.manifest ;;
 *verify) cat "$HERE/verify" ;;
-*" backup") ! rm "$HERE/lock" 2>/dev/null || exit 50 ;;
+*" backup") ! { cat "$HERE/lock" && rm "$HERE/lock"; } 2>/dev/null || exit 50 ;;
 esac
 "#;
 const INFO: &str = r#"[{"backup":[{"archive":{"start":"0000000100000000000000FE","stop":"0000000100000000000000FE"},"backrest":{"format":5,"version":"2.55.1"},"database":{"id":1,"repo-key":1},"label":"20200913-122640F","timestamp":{"start":1600000000,"stop":1600000004},"type":"full"}],"status":{"code":0}}]"#;
@@ -323,9 +323,13 @@ fn only_superseded_damaged_backups_are_removed_early() {
 }
 
 #[test]
-fn a_backup_waits_for_a_running_one() {
-    let (succeeded, message, log) = run_script("backup", "diff", &ARCHIVE, &[("lock", "")]);
-    assert!(succeeded && log.matches(" backup\n").count() == 2, "{message}{log}");
+fn a_backup_waits_only_for_a_running_one() {
+    for (error, expected) in
+        [("Resource temporarily unavailable", (true, 2)), ("Permission denied", (false, 1))]
+    {
+        let (succeeded, message, log) = run_script("backup", "diff", &ARCHIVE, &[("lock", error)]);
+        assert_eq!((succeeded, log.matches(" backup\n").count()), expected, "{message}{log}");
+    }
 }
 
 #[test]

@@ -23,7 +23,7 @@ class CheckerTest(unittest.TestCase):
     def decisions(self, record, successful_path, count=1, **settings):
         checker.ROLE_RECORD.write_text(record)
         database = checker.Database({"is_pair": False, "has_regions": False} | settings)
-        database.request = lambda path: path == successful_path
+        database.request = lambda path: {"timeline": 7} if path == successful_path else {}
         return [database.may_hold_vip() for _ in range(count)]
 
     def test_patroni_decides_unless_its_callback_has_just_reported_a_demotion(self):
@@ -50,13 +50,57 @@ class CheckerTest(unittest.TestCase):
                 (self.directory / name).write_text(f"{written}.00 0\n")
                 self.assertEqual(self.decisions("", None, is_pair=True), [expected], name)
 
-    def test_only_a_primary_with_a_starting_replica_starts_the_wake_up_unit(self):
-        for is_primary, state, starts in [(True, "starting", 1), (True, "streaming", 0), (False, "starting", 0)]:
-            database = checker.Database({})
-            database.request = {"/primary": is_primary, "/cluster": {"members": [{"state": state}]}}.get
-            with mock.patch.object(checker, "execute") as execute:
-                database.wake_starting_replicas()
-            self.assertEqual(execute.call_count, starts)
+    def test_the_priority_rises_with_the_timeline_within_the_range_of_vrrp(self):
+        database, priorities = checker.Database({}), []
+        for timeline in [1, 2, 154, 155, 156]:
+            database.request = {"/primary": {"timeline": timeline}}.get
+            database.is_leader()
+            priorities.append(100 + int((self.directory / "priority").read_text()))
+        self.assertEqual(priorities, [101, 102, 254, 1, 2])
+
+    def member(self, name, replica_state):
+        rows = [
+            {"name": "a", "role": "leader", "timeline": 2, "api_url": "a/patroni"},
+            {"name": "b", "role": "replica", "state": replica_state},
+        ]
+        self.responses = {"/cluster": {"members": rows}, "/history": [[1, 500, "reason"]]}
+        member = checker.Member({"name": name, "patroni": "", "peers": ["b"], "ready_command": ["ready"]})
+        member.request = self.responses.get
+        self.execute = self.enterContext(mock.patch.object(checker, "execute"))
+        self.execute.return_value.returncode = 0
+        return member
+
+    def test_a_primary_starts_the_wake_up_unit_once_and_while_a_replica_is_behind(self):
+        for name, state, starts in [("a", "starting", 2), ("a", "streaming", 1), ("b", "starting", 0)]:
+            member = self.member(name, state)
+            member.check()
+            member.check()
+            self.assertEqual(self.execute.call_count, starts)
+
+    def test_the_archive_is_permitted_only_while_the_leader_responds(self):
+        member, permit = self.member("b", "running"), self.directory / "archive-permit"
+        self.responses["a/patroni"] = {"timeline": 2, "xlog": {"location": 900}}
+        member.check()
+        self.assertFalse(permit.exists())
+        member.check()
+        self.assertEqual(permit.read_text(), "100\n1 500\n2 900\n")
+        del self.responses["a/patroni"]
+        member.check()
+        self.assertFalse(permit.exists())
+
+    def test_a_primary_without_patroni_is_killed_only_for_a_later_timeline(self):
+        for successor, is_alive, is_killed in [
+            (None, False, False),
+            (2, False, False),
+            (3, True, False),
+            (3, False, True),
+        ]:
+            member = self.member("a", "streaming")
+            member.check()
+            self.responses |= {"/cluster": None, "b/primary": successor and {"timeline": successor}}
+            with mock.patch.object(checker, "responds", return_value=is_alive):
+                member.check()
+            self.assertEqual("kill" in self.execute.call_args.args, is_killed, successor)
 
     def start_server(self, check):
         server = multiprocessing.get_context("fork").Process(target=checker.serve, args=("database", "root", check))

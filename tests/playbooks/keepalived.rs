@@ -42,6 +42,11 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         fall 1
     }
 
+    # The priority rises with the timeline, so a former primary that resumes cannot take the VIP from its successor.
+    track_file timeline {
+        file /run/hacluster-checker/priority
+    }
+
     vrrp_instance database {
         state BACKUP
         interface host0
@@ -50,6 +55,11 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         # Claim the VIP quickly: all other nodes are in FAULT, so they send no advertisements.
         advert_int 0.1
         down_timer_adverts 1
+        # A node that yields sends a last advertisement, which makes the holder repeat its gratuitous ARP.
+        higher_prio_send_advert true
+        track_file {
+            timeline weight 1
+        }
         nopreempt
         unicast_src_ip 192.168.15.101
         unicast_peer {

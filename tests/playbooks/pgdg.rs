@@ -18,7 +18,10 @@ fn pgdg_cluster() -> Cluster {
 #[test]
 fn the_repository_is_added_before_packages_and_only_on_request() {
     let apt_files = |cluster: &Cluster| -> Vec<(String, Phase)> {
-        let apt = cluster.resources.iter().filter(|r| r.id.starts_with("nas/file:/etc/apt/"));
+        let apt = cluster
+            .resources
+            .iter()
+            .filter(|r| r.id.starts_with("nas/file:/etc/apt/") && r.step != "package-cache");
         apt.map(|r| (r.id.trim_start_matches("nas/file:").to_owned(), r.phase)).collect()
     };
     assert_eq!(apt_files(&Cluster::lab()), []);

@@ -8,7 +8,8 @@ use hacluster::playbook::resource::Kind;
 use super::{Cluster, inventory_with_every_component};
 
 /// The services whose restart neither interrupts a client nor affects a quorum.
-const UNPROTECTED: [&str; 7] = [
+const UNPROTECTED: [&str; 8] = [
+    "pgbackrest.service",
     "chrony.service",
     "docker-vip-reset.service",
     "grafana-server.service",

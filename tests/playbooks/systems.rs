@@ -65,7 +65,7 @@ fn unavailable_packages_are_rejected_with_a_hint() {
     lab.toml:47:1: error[HAC-E056]: TimescaleDB is enabled on node1, but Debian 12 has no package for it
       remove [timescaledb] and the timescaledb extension, or set packages = "pgdg" in [postgres]
     Patroni 3.0 (node1, node2) does not support failover_priority, which was added in 3.2: any of the most up-to-date replicas can be promoted, including the NAS
-    Patroni 3.0, 3.2 (node1, node2, node3) does not support member_slots_ttl, which was added in 4.0: the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized
+    Patroni 3.0, 3.2 (node1, node2, node3) does not support member_slots_ttl, which was added in 4.0: a replica that is offline during a failover may have to be reinitialized, unless [backup] archives the WAL
     "#);
 }
 
@@ -102,7 +102,7 @@ fn features_missing_from_an_old_patroni_are_reported() {
     let cluster = postgres_15_cluster();
     insta::assert_snapshot!(diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_12)), @"
     Patroni 3.0 (node1, node2, node3, nas) does not support failover_priority, which was added in 3.2: any of the most up-to-date replicas can be promoted, including the NAS
-    Patroni 3.0 (node1, node2, node3, nas) does not support member_slots_ttl, which was added in 4.0: the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized
+    Patroni 3.0 (node1, node2, node3, nas) does not support member_slots_ttl, which was added in 4.0: a replica that is offline during a failover may have to be reinitialized, unless [backup] archives the WAL
     ");
 }
 

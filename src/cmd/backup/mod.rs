@@ -47,11 +47,14 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result
 /// Adds the damaged relations to the failure of a backup that found page checksum errors. The backup
 /// script reports only their files, because the backup host may not run PostgreSQL.
 fn name_damaged_relations(ui: &Ui, workspace: &Workspace, names: &[&str], failure: Failure) -> Failure {
-    if !failure.message.contains("has page checksum errors") {
+    if failure.reason != Reason::Host {
         return failure;
     }
     let listings =
         block_on(listing::list(ui, workspace, names)).ok().and_then(Result::ok).unwrap_or_default();
+    if listings.iter().all(|listing| listing.damage.is_none()) {
+        return failure;
+    }
     let describe = |listing: &Listing| Some(listing.damage.as_ref()?.describe(&listing.instance.stanza));
     let lines: Vec<String> = listings.iter().filter_map(describe).chain([failure.message]).collect();
     Failure::new(failure.reason, lines.join("\n")).hint("the older backups are kept").hint(damage_remedy())

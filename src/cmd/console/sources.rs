@@ -39,7 +39,7 @@ fn commands(cluster: &Cluster) -> Vec<(String, u32)> {
         ("alerts", 20, cluster.inventory.is_monitored()),
         ("explain data", 600, true),
         ("backup list", 300, has_role("backup")),
-        ("forecast", 600, true),
+        ("forecast", 60, true),
         ("insights", 120, has_role("patroni")),
         ("drift-check", 300, true),
     ];

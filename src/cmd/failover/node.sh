@@ -8,7 +8,7 @@ pg_ctl() { runuser -u postgres -- "$pg_bin/pg_ctl" -D "$pg_data" "$@"; }
 etcd() { /usr/local/sbin/etcdctl --command-timeout=20s "$@"; }
 
 # Prints every timeline and WAL position that the node is known to have reached, as `label: value`
-# lines. A stopped server has only its control file and the names of its WAL files.
+# lines. After a crash, the control file can be minutes behind the WAL.
 print_position() {
     [ -e "$pg_data/global/pg_control" ] || return 0
     control=$(LC_ALL=C "$pg_bin/pg_controldata" "$pg_data") || return 1
@@ -17,7 +17,16 @@ print_position() {
     query "select 'lsn: ' || case when pg_is_in_recovery()
             then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) else pg_current_wal_lsn() end
         union all select 'commit: ' || date_trunc('second', pg_last_xact_replay_timestamp())
-            where pg_is_in_recovery()" 2>/dev/null || :
+            where pg_is_in_recovery()" 2>/dev/null || print_end_of_wal
+}
+
+# The newest WAL files can be recycled ones, in which pg_waldump finds no record.
+print_end_of_wal() {
+    find "$pg_data/pg_wal/" -maxdepth 1 -regextype posix-extended -regex '.*/[0-9A-F]{24}' | sort -r | while read -r file; do
+        LC_ALL=C "$pg_bin/pg_waldump" "$file" 2>/dev/null | perl -ne '
+            $end = hex($2) * 2**32 + hex($3) + $1 if m{^rmgr: .*?/ *(\d+), tx: *\d+, lsn: (\w+)/(\w+)};
+            END { $end or exit 1; $end += -$end % 8; printf "lsn: %X/%X\n", $end >> 32, $end % 2**32 }' && break
+    done || :
 }
 
 # print_open_ports ADDRESS PORT...: prints the ports that accept a connection.

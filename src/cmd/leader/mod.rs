@@ -247,7 +247,11 @@ fn switchover_request(
     leader: &str,
     to: Option<&str>,
 ) -> Result<PatroniRequest, Failure> {
-    let best = GroupId::PATRONI.plan_handover(leader, None, &observed.view);
+    let view = health::takeover::view_with_obstacles(workspace, observed);
+    if let Some((to, why)) = to.and_then(|to| view.services.patroni.obstacles.get_key_value(to)) {
+        return Err(unsafe_state_error(&format!("cannot switch over to {to}: {why}")));
+    }
+    let best = GroupId::PATRONI.plan_handover(leader, None, &view);
     let best = best.map_err(|refusal| unsafe_state_error(&refusal.message))?.map(|handover| handover.to);
     if let Some((to, why)) = to.and_then(|to| Some((to, ineligibility_reason(to, &observed.view)?))) {
         return Err(unsafe_state_error(&format!("cannot switch over to {to}: it {why}")));

@@ -182,12 +182,12 @@ async fn unit_running_with_other_settings_is_drift() {
                 UnitFileState=enabled\nNeedDaemonReload=no\nStateChangeTimestamp=Mon 2026-09-21 15:00:00 UTC\n\
                 DropInPaths=/etc/systemd/system/router.service.d/x.conf\n";
     let drifted = [
-        ("asks", "NONCE item 0\nport 2\nNONCE done 0"),
+        ("asks", "NONCE item 0\n\nNONCE done 0\nNONCE item 1\nport 2\nNONCE done 0"),
         ("units", unit),
         ("changed", "1790003000.1 /etc/router"),
         ("identity", "os=debian\ntime=1790100000"),
     ];
-    let unknown = [("asks", "NONCE item 0\n\nNONCE done 1")];
+    let unknown = [("asks", "NONCE item 0\n\nNONCE done 0\nNONCE item 1\n\nNONCE done 1")];
     let hosts = [
         ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &drifted)),
         ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &unknown)),

@@ -56,7 +56,7 @@ fn down_server_orphaned_member_and_alarm_are_all_reported() {
         server.alarms = vec!["NOSPACE".to_owned()];
         server.members.push(EtcdRow { id: "9".into(), name: "node9".into(), ..EtcdRow::default() });
     });
-    insta::assert_snapshot!(text, @"
+    insta::assert_snapshot!(text, @r"
     NODE   K3S
     node1  leader
     node2  DOWN
@@ -66,7 +66,7 @@ fn down_server_orphaned_member_and_alarm_are_all_reported() {
     K3s API VIP     192.168.15.99 on node2
 
     kube: unhealthy
-      K3s etcd rejects writes (alarm NOSPACE): on a K3s server, with /usr/bin/etcdctl, https://127.0.0.1:2382 and the client certificate in /var/lib/rancher/k3s/server/tls/etcd, free space with `etcdctl compact REVISION` and `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected member and run `hacluster apply` to rejoin it)
+      K3s etcd rejects writes (alarm NOSPACE): on a K3s server, with /usr/bin/etcdctl, https://127.0.0.1:2382 and the client certificate in /var/lib/rancher/k3s/server/tls/etcd, free space with `etcdctl compact $(etcdctl endpoint status -w fields | grep -Pom1 'Revision\D+\K\d+')` and `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected member and run `hacluster apply` to rejoin it)
       K3s etcd member node9 is not in the inventory: run `hacluster apply` to remove it
       K3s on node2 is not ready
     ");

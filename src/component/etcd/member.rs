@@ -59,10 +59,16 @@ impl EtcdMember {
     fn stale_member_ids<'a>(&self, etcd: &'a EtcdView, host: &Facts) -> Vec<&'a str> {
         let own_id = self.row(etcd).map(|m| m.id.as_str());
         let local_members = &host.services.etcd;
-        let has_lost_data =
-            |name: &String| matches!(local_members.get(name), Some(Fact::Present(fact)) if !fact.has_data);
+        let has_lost_data = |name: &String| matches!(local_members.get(name), Some(Fact::Present(fact)) if !fact.has_data || fact.is_damaged);
         let others = etcd.members.iter().filter(|m| has_lost_data(&m.name)).map(|m| m.id.as_str());
         own_id.into_iter().chain(others.filter(|id| Some(*id) != own_id)).collect()
+    }
+
+    /// Returns whether all the members that a rejoin keeps are healthy, so that this member's data is not needed.
+    fn can_be_replaced(&self, etcd: &EtcdView, host: &Facts) -> bool {
+        let stale = self.stale_member_ids(etcd, host);
+        etcd.margin() >= 0
+            && etcd.members.iter().all(|row| stale.contains(&&*row.id) || etcd.healthy.contains(&row.name))
     }
 
     fn join_plan(&self, etcd: &EtcdView, host: &Facts) -> Change {
@@ -175,6 +181,7 @@ impl ResourceKind for EtcdMember {
         let member = match row {
             _ if was_removed => "was removed",
             Some(row) if row.is_learner => LEARNER,
+            _ if fact.is_damaged && self.can_be_replaced(&cluster.services.etcd, host) => "has damaged data",
             _ => "has its data",
         };
         ActualState::Fields(fields([("member", member), ("peer", peer)]))

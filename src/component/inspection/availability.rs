@@ -25,6 +25,9 @@ pub(crate) struct StateChange {
     /// The primary's `synchronous_standby_names`.
     #[serde(default, skip_serializing)]
     pub standbys: String,
+    /// Whether the node's own PostgreSQL server was stopped.
+    #[serde(default)]
+    pub is_member_stopped: bool,
 }
 
 /// Returns the state at `time`, and the time at which that state ends.

@@ -51,6 +51,13 @@ impl Cause {
                 Self::fault("crash", format!("PostgreSQL on {node} crashed with signal {subject}"))
             }
             EventKind::QuorumLost => Self::fault("quorum_lost", "etcd lost its quorum"),
+            EventKind::EtcdAlarm => Self::fault("etcd_alarm", text),
+            EventKind::ClientsRefused => {
+                Self::fault("clients_refused", format!("new clients could not connect to PostgreSQL: {text}"))
+            }
+            EventKind::PoolerRefused => {
+                Self::fault("clients_refused", format!("new clients could not connect to the pooler: {text}"))
+            }
             EventKind::ReleaseFailed => Self::fault("bad_release", text),
             EventKind::ArchiveFailed if event.end() - event.time > 60.0 => {
                 Self::fault("archive_gap", format!("{node} could not archive WAL"))
@@ -73,8 +80,19 @@ pub(super) struct Interruption<'a> {
 
 impl Interruption<'_> {
     pub(super) fn cause(&self) -> Cause {
+        let mut cause = self.first_cause();
+        if let Some(alarm) =
+            self.find(EventKind::EtcdAlarm, self.end).filter(|alarm| alarm.end() > self.start)
+        {
+            cause.summary = format!("{}, and {}", cause.summary, alarm.text);
+        }
+        cause
+    }
+
+    fn first_cause(&self) -> Cause {
+        let refusal = || self.find(EventKind::ClientsRefused, self.end).and_then(Cause::of_event);
         let cause = self.node_fault().or_else(|| self.operation()).or_else(|| self.lost_contact());
-        cause.or_else(|| self.stop()).unwrap_or_else(|| match self.primary {
+        cause.or_else(|| self.stop()).or_else(refusal).unwrap_or_else(|| match self.primary {
             Some(node) if !self.timeline.is_reachable(node) => Cause::fault(
                 "unknown",
                 format!("{node} stopped responding; the cause is unknown while it is unreachable"),

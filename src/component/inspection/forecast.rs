@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::support_dates::end_of_support;
 use super::trend::{MIN_SAMPLES, Trend, WINDOWS};
-use crate::base::printed_command::{HACLUSTER, static_message};
+use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::{quote, words};
 use crate::report::size::format_bytes;
 use crate::report::time::{DAY, format_span};
@@ -34,6 +34,8 @@ struct Gauge {
     component: String,
     database: String,
     sql: Option<String>,
+    /// The clients with the most sessions, or the objects that prevent a change of the column.
+    obstacles: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -94,7 +96,7 @@ impl Forecast {
         for system in nodes.values().map(|limits| &limits.system).collect::<BTreeSet<_>>() {
             forecast.add_release(
                 system,
-                static_message!("install a newer release on one node at a time, and run `{HACLUSTER} apply`"),
+                "upgrade the nodes in place, as \"Upgrade Debian\" in the manual's guides/updates.md describes",
             );
         }
         for (release, remedy) in releases {
@@ -162,7 +164,10 @@ impl Gauge {
                     "free or add space; `{HACLUSTER} exec --on {node} -- du -xh -t 100M {}` lists large directories",
                     quote(&self.subject)
                 ),
-                _ => format!("use a connection pool, or raise max_connections and run `{HACLUSTER} apply`"),
+                _ => format!(
+                    "make the largest clients keep fewer sessions ({}), or raise max_connections and run `{HACLUSTER} apply`",
+                    self.obstacles.as_deref().unwrap_or("none is connected now")
+                ),
             };
         };
         let condition = match self.kind.as_str() {
@@ -176,7 +181,13 @@ impl Gauge {
         } else {
             format!("--component {} ", self.component)
         };
-        format!("{condition}run `{HACLUSTER} psql {flag}{}`", words(["-d", &self.database, "-c", sql]))
+        let run = format!("run `{HACLUSTER} psql {flag}{}`", words(["-d", &self.database, "-c", sql]));
+        match &self.obstacles {
+            Some(objects) => format!(
+                "{condition}drop the objects that use the column ({objects}), {run}, and create them again"
+            ),
+            None => format!("{condition}{run}"),
+        }
     }
 
     fn format(&self, amount: f64) -> String {
@@ -196,7 +207,7 @@ impl Expiry {
             ),
             "certificate" => (
                 "the first certificate of a service".to_owned(),
-                format!("run `{HACLUSTER} apply` in the month before, which renews it"),
+                format!("run `{HACLUSTER} apply` in the year before, which renews it"),
             ),
             "k3s_certificate" => (
                 format!("a K3s certificate of {node}"),

@@ -45,27 +45,54 @@ impl Timeline {
         }
         self.events.sort_by(|one, other| one.time.total_cmp(&other.time));
         self.merge_cluster_events();
+        self.merge_alarms();
         self.events.extend(self.unlogged_promotions());
         self.events.extend(self.quorum_losses());
         self.events.sort_by(|one, other| one.time.total_cmp(&other.time));
     }
 
-    /// Keeps one event for each run and alert, which several nodes record.
+    /// Keeps one event for each run, alert and refusal, which several nodes record.
     fn merge_cluster_events(&mut self) {
         let mut latest = BTreeMap::<String, usize>::new();
         for event in std::mem::take(&mut self.events) {
-            if !matches!(event.kind, EventKind::Run | EventKind::RunEnded | EventKind::Alert) {
+            let is_run = matches!(event.kind, EventKind::Run | EventKind::RunEnded);
+            if !is_run
+                && !matches!(
+                    event.kind,
+                    EventKind::Alert | EventKind::ClientsRefused | EventKind::PoolerRefused
+                )
+            {
                 self.events.push(event);
                 continue;
             }
             match latest.get(&event.subject).map(|index| &mut self.events[*index]) {
-                Some(first) if event.kind != EventKind::Alert || event.time <= first.end() + 30.0 => {
+                Some(first) if is_run || event.time <= first.end() + 30.0 => {
                     first.until = Some(first.end().max(event.end()));
                 }
                 _ => {
                     latest.insert(event.subject.clone(), self.events.len());
                     self.events.push(NodeEvent { node: String::new(), ..event });
                 }
+            }
+        }
+    }
+
+    /// Turns the members' messages into one period for each etcd alarm.
+    fn merge_alarms(&mut self) {
+        let mut active = BTreeMap::<String, usize>::new();
+        for event in std::mem::take(&mut self.events) {
+            match event.kind {
+                EventKind::EtcdAlarm if active.contains_key(&event.subject) => {}
+                EventKind::EtcdAlarm => {
+                    active.insert(event.subject.clone(), self.events.len());
+                    self.events.push(NodeEvent { node: String::new(), until: Some(self.now), ..event });
+                }
+                EventKind::EtcdAlarmEnded => {
+                    if let Some(index) = active.remove(&event.subject) {
+                        self.events[index].until = Some(event.time);
+                    }
+                }
+                _ => self.events.push(event),
             }
         }
     }

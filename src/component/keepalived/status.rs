@@ -3,9 +3,12 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::facts::{Health, View};
-use crate::inventory::VirtualRouter;
+use crate::base::printed_command::HACLUSTER;
+use crate::facts::{Health, Needs, View};
+use crate::inventory::{Host, VirtualRouter};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
+
+const SETTINGS: &str = "/etc/keepalived/keepalived.conf";
 
 /// A VIP and the hosts that hold it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -112,4 +115,23 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         section.values.insert(json_key, json!(vip));
     }
     section
+}
+
+pub(crate) fn add_needs(host: &Host, needs: &mut Needs) {
+    if host.has("keepalived") {
+        needs.contents.insert(SETTINGS.to_owned());
+    }
+}
+
+/// Reports a network interface that has been renamed since keepalived was configured.
+pub(crate) fn interface_problem(cluster: &StatusContext<'_>, host: &str) -> Option<String> {
+    let facts = cluster.facts.get(host)?;
+    let lines = facts.contents.get(SETTINGS)?.present()?.lines();
+    let mut names =
+        lines.filter_map(|line| line.trim().strip_prefix("interface ")?.split_whitespace().next());
+    let missing =
+        names.find(|name| facts.identity.interfaces.iter().all(|interface| interface.name != *name))?;
+    Some(format!(
+        "{host} cannot hold a VIP: its interface {missing} no longer exists; run `{HACLUSTER} apply`"
+    ))
 }

@@ -1,8 +1,9 @@
 //! Finds the Patroni cluster's problems for `status`, and the parts of its state that could not be
 //! determined.
 
-use super::promotion_hook;
+use super::member_log;
 use super::synchronous::SynchronousSettings;
+use crate::base::printed_command::HACLUSTER;
 use crate::facts::Health;
 use crate::facts::services::patroni::is_leader;
 use crate::inventory::Host;
@@ -24,12 +25,14 @@ pub(super) fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
         problems.problems.push("Patroni has no leader".to_owned());
     }
     if patroni.config.as_ref().is_some_and(|config| config["pause"] == true) {
-        problems.problems.push("Patroni is paused: automatic failover is disabled".to_owned());
+        problems.problems.push(format!(
+            "Patroni is paused: automatic failover is disabled; run `{HACLUSTER} maintenance off`"
+        ));
     }
     problems
         .problems
         .extend(SynchronousSettings::from_view(patroni).and_then(|settings| settings.shortage(patroni)));
-    problems.problems.extend(promotion_hook::problems(cluster));
+    problems.problems.extend(member_log::hook_problems(cluster));
     let foreign =
         patroni.members.iter().filter(|row| !cluster.hosts.iter().any(|host| host.name == row.name));
     for row in foreign {
@@ -64,6 +67,7 @@ pub(super) fn is_down(cluster: &StatusContext<'_>) -> bool {
 fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &StatusContext<'_>) {
     let (patroni, name) = (&cluster.view.services.patroni, &host.name);
     let known = patroni.member_health(name);
+    let cause = member_log::explanation(cluster, name);
     let held_lock = patroni.lock_holder().filter(|row| patroni.host_of(&row.name) == name);
     let timeline = |host: &str| patroni.status_of(host).and_then(|status| status["timeline"].as_u64());
     let leader_timeline = patroni.lock_holder().and_then(|row| timeline(patroni.host_of(&row.name)));
@@ -71,7 +75,7 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
         if patroni.members.is_empty() {
             problems.add(known.health, format!("the health of PostgreSQL on {name} is unknown"));
         } else {
-            problems.problems.push(format!("{name} is not a member of the Patroni cluster"));
+            problems.problems.push(format!("{name} is not a member of the Patroni cluster{cause}"));
         }
         return;
     };
@@ -80,8 +84,12 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
         (Health::Healthy, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
             problems.problems.push(format!("{name} is not on the primary's timeline{source}"));
         }
+        (_, Some(status)) if status["xlog"]["paused"] == true => problems.problems.push(format!(
+            "WAL replay is paused on {name}; run `{HACLUSTER} exec --on {name} -- runuser -u postgres -- psql -p {} -c 'select pg_wal_replay_resume()'`",
+            cluster.inventory.postgres.port
+        )),
         (Health::Unhealthy, Some(status)) if status["state"] == "running" && held_lock.is_none() => {
-            problems.problems.push(format!("PostgreSQL on {name} is running but not streaming{source}"));
+            problems.problems.push(format!("PostgreSQL on {name} is running but not streaming{source}{cause}"));
         }
         (Health::Unhealthy, Some(status)) if status["state"] == "running" => {
             let problem = format!("{name} holds the leader lock but is not running as primary{source}");
@@ -89,7 +97,7 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
         }
         (Health::Unhealthy, Some(status)) => {
             let state = status["state"].as_str().unwrap_or("unknown");
-            problems.problems.push(format!("PostgreSQL on {name} is in state {state:?}{source}"));
+            problems.problems.push(format!("PostgreSQL on {name} is in state {state:?}{source}{cause}"));
         }
         (Health::Unhealthy, None) => {
             let observer = known.reported_by.map(|by| format!(" to {by}")).unwrap_or_default();

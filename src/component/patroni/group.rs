@@ -64,6 +64,9 @@ fn assess_candidate(host: &str, view: &View) -> Result<(u64, u64), String> {
     if tag("nofailover") == true || priority == 0 {
         return Err("is excluded from failover".to_owned());
     }
+    if let Some(obstacle) = patroni.obstacles.get(host) {
+        return Err(format!("could not serve clients ({obstacle})"));
+    }
     match row.and_then(|row| row.lag) {
         None => Err("has an unknown replication lag".to_owned()),
         Some(lag) if lag > MAX_CANDIDATE_LAG => Err(format!("lags by {lag} bytes")),
@@ -226,7 +229,9 @@ impl Group for PatroniGroup {
         // switchover waits for that node.
         let is_last_resort = |other: &String| patroni.statuses[other]["tags"]["noloadbalance"] == true;
         let others = || patroni.statuses.keys().filter(|other| *other != host);
-        let has_healthy_node = others().any(|other| !is_last_resort(other) && patroni.is_healthy(other));
+        let has_healthy_node = others().any(|other| {
+            !is_last_resort(other) && patroni.is_healthy(other) && !patroni.obstacles.contains_key(other)
+        });
         for other in others().filter(|other| !(has_healthy_node && is_last_resort(other))) {
             match assess_candidate(other, view) {
                 Ok((priority, lag)) => candidates.push((u64::MAX - priority, lag, other)),

@@ -32,6 +32,6 @@ pub(crate) mod dry_run;
 pub mod pending_setting;
 pub(crate) mod rollback;
 pub(crate) mod condition;
-pub(crate) mod promotion_hook;
+pub(crate) mod member_log;
 pub(crate) mod status;
 mod synchronous;

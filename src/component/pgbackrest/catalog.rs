@@ -124,7 +124,10 @@ impl Catalog {
         let forks: Vec<(u32, Lsn)> = history.lines().filter_map(fork).collect();
         let children = forks.iter().skip(1).map(|(timeline, _)| *timeline).chain([id]);
         self.forks.extend(children.zip(forks.iter().copied()).filter(|(child, (parent, _))| parent < child));
-        let since_epoch = began.and_then(|seconds| SignedDuration::try_from_secs_f64(seconds).ok());
+        // The placeholder of a skipped timeline has no parent.
+        let since_epoch = began
+            .filter(|_| !forks.is_empty())
+            .and_then(|seconds| SignedDuration::try_from_secs_f64(seconds).ok());
         self.began.extend(since_epoch.and_then(|time| Some((id, Timestamp::from_duration(time).ok()?))));
         self.history_files.insert(id, history);
     }
@@ -191,7 +194,11 @@ impl Catalog {
                 fork_parent == parent && end.is_none_or(|end| *fork_lsn >= end)
             };
             let children = self.forks.iter().filter(|(_, fork)| continues(fork));
-            children.max_by_key(|(child, (_, at))| (*at, **child)).map(|(child, _)| *child)
+            // A primary that failed right after its promotion leaves a branch without WAL.
+            let is_used = |child: u32| {
+                self.last_archived(child).is_some() || self.forks.values().any(|(parent, _)| *parent == child)
+            };
+            children.max_by_key(|(child, (_, at))| (is_used(**child), *at, **child)).map(|(child, _)| *child)
         };
         self.ancestry(std::iter::successors(Some(timeline), continuation).last().unwrap_or(timeline))
     }

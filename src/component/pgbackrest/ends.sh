@@ -8,7 +8,10 @@ while systemctl list-jobs --no-legend "$unit" | grep -q start; do
     sleep 2
 done
 [ "$(said Result)" = success ] || {
-    journalctl -q -o cat -n 20 "_SYSTEMD_INVOCATION_ID=$(said InvocationID)" >&2
+    # journald records no invocation for a process that has already exited.
+    journalctl --sync
+    { journalctl -q -o cat -n 20 "_SYSTEMD_INVOCATION_ID=$(said InvocationID)" | grep . ||
+        journalctl -q -o cat -n 20 --since -1min "_SYSTEMD_UNIT=$unit" + "_PID=$(said ExecMainPID)"; } >&2
     exit 1
 }
 # A full backup makes up for a failed differential one, which `status` would report until the next.

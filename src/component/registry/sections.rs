@@ -2,7 +2,7 @@
 
 use crate::component::{
     alertmanager, app, consul, docker, dr, edge, encryption, etcd, ingress, k3s, keepalived, nomad, overlay,
-    patroni, pgbackrest, postgres, redis, sentinel,
+    patroni, pgbackrest, pgbouncer, postgres, redis, sentinel,
 };
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
@@ -37,11 +37,14 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     k3s::status::add_needs(inventory, host, needs);
     ingress::status::add_needs(inventory, host, needs);
     keepalived::provider::add_needs(inventory, host, needs);
+    keepalived::status::add_needs(host, needs);
+    pgbouncer::status::add_needs(inventory, host, needs);
+    pgbackrest::status::access::add_needs(inventory, host, needs);
     edge::status::add_needs(inventory, host, needs);
     app::status::add_needs(inventory, host, needs);
     nomad::status::add_needs(host, needs);
     overlay::status::add_needs(inventory, host, needs);
-    patroni::promotion_hook::add_needs(host, needs);
+    patroni::member_log::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);
     postgres::status::add_needs(inventory, host, needs);
     dr::status::add_needs(inventory, host, needs);

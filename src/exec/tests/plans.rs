@@ -156,9 +156,9 @@ fn the_labs_cluster_is_formed_from_fresh_hosts() {
     let cluster = TestModel::lab();
     let first = plan(cluster, &observe_empty_hosts(cluster));
     let counts = first.counts();
-    // Five resources have no change: a new etcd has no departed member to remove, and a server that
-    // never started needs no restart.
-    assert_eq!(counts.iter().sum::<usize>(), cluster.resources.len() - 5, "{counts:?}");
+    // Nine resources have no change: a new etcd has no departed member to remove, and a server that
+    // never started needs no restart and no repair of its roles.
+    assert_eq!(counts.iter().sum::<usize>(), cluster.resources.len() - 9, "{counts:?}");
     assert_eq!((counts[2], counts[3]), (0, 20), "{counts:?}");
     assert_eq!(
         first.effects,

@@ -151,5 +151,6 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
 /// every address.
 pub(crate) fn is_loopback_only(rule: &PortRule) -> bool {
     rule.from.is_empty()
-        && (rule.why.contains("127.0.0.1") || ["consul", "logs", "traces"].contains(&rule.on))
+        && (rule.name == "local"
+            || ["consul", "edge", "etcd", "k3s", "logs", "monitoring", "pgcat", "traces"].contains(&rule.on))
 }

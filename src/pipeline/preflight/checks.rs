@@ -210,9 +210,9 @@ mod tests {
         let mut observed = ObservedState::new(facts.into(), BTreeMap::new(), 1_000_000);
         observed.view.services.etcd.alarms.insert("NOSPACE".to_owned());
         let touched = ["a", "b", "c", "d", "e", "f", "g"].map(|host| (host, host == "a")).into();
-        insta::assert_snapshot!(blockers_on_hosts(&observed, &touched).join("\n"), @"
+        insta::assert_snapshot!(blockers_on_hosts(&observed, &touched).join("\n"), @r"
         a and g have the same machine-id (id of a), so they are either one machine or clones. On a clone, run `rm /etc/machine-id; systemd-machine-id-setup`, then reboot
-        etcd rejects writes (alarm NOSPACE): as root on an etcd node, free space with `etcdctl compact REVISION` and `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected member and run `hacluster apply` to rejoin it)
+        etcd rejects writes (alarm NOSPACE): as root on an etcd node, free space with `etcdctl compact $(etcdctl endpoint status -w fields | grep -Pom1 'Revision\D+\K\d+')` and `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected member and run `hacluster apply` to rejoin it)
         a: /var/lib has 80 MiB free, but 1024 MiB are required (`df -h /var/lib`)
         b: /var/lib has 63 MiB free, but 64 MiB are required (`df -h /var/lib`)
         c: /var/lib has 10 free inodes, but 1000 are required (`df -i /var/lib`)

@@ -1,16 +1,17 @@
-//! Preflight check that each new data directory is on persistent storage that is mounted.
+//! Preflight check that each data directory is on persistent storage that is mounted.
 //!
 //! This module builds the probe script and assesses its output; the caller runs the probe.
 
-use crate::base::shell::words;
+use std::path::Path;
+
+use crate::base::printed_command::HACLUSTER;
+use crate::base::shell::{quote, words};
 use crate::facts::{Fact, Facts};
 use crate::plan::ObservedState;
 use crate::playbook::resource::{Directory, Kind};
 use crate::workspace::Workspace;
 
-/// A script that prints one line for each directory. The line has the type of the file system that would hold
-/// the directory, the directory's path, and any parent mount point that is in `/etc/fstab` but is not
-/// mounted.
+/// A script that prints the type of the file system that would hold each directory.
 const MOUNT_PROBE: &str = include_str!("data_dirs.sh");
 
 /// A data directory that does not hold any data yet.
@@ -55,6 +56,26 @@ pub(crate) fn new_data_dirs<'a>(
     data_dirs.iter().filter(is_unused).map(describe).collect()
 }
 
+/// Returns a message for each file system of `host` that should hold data and is not mounted.
+pub(crate) fn missing_mounts(workspace: &Workspace, host: &str, facts: &Facts) -> Vec<String> {
+    let directories = workspace.resources.iter().filter_map(|resource| match &resource.kind {
+        Kind::Directory(directory) if directory.data && resource.host() == Some(host) => {
+            Some(&directory.path)
+        }
+        _ => None,
+    });
+    let paths = directories
+        .chain(workspace.stores.iter().filter(|store| store.node == host).flat_map(|store| &store.paths));
+    let describe = |point: &String| {
+        let path = paths.clone().find(|path| Path::new(path).starts_with(point))?;
+        Some(format!(
+            "{point} on {host} is listed in /etc/fstab but is not mounted, so {path} would be on the wrong disk; run `{HACLUSTER} exec --on {host} -- mount {}`",
+            quote(point)
+        ))
+    };
+    facts.identity.unmounted.iter().filter_map(describe).collect()
+}
+
 /// Returns the probe script for `dirs`, or `None` if there are none.
 pub(crate) fn probe_script(dirs: &[NewDataDir<'_>]) -> Option<String> {
     let paths = words(dirs.iter().map(|dir| dir.path));
@@ -65,15 +86,8 @@ pub(crate) fn probe_script(dirs: &[NewDataDir<'_>]) -> Option<String> {
 pub(crate) fn find_problems(host: &str, dirs: &[NewDataDir<'_>], facts: &Facts) -> Vec<String> {
     let output = probe_script(dirs).and_then(|query| facts.query_outputs.get(&query)?.present());
     let mut problems = Vec::new();
-    for (line, NewDataDir { path, .. }) in output.map_or("", String::as_str).lines().zip(dirs) {
-        let (fs_type, rest) = line.split_once(' ').unwrap_or_default();
-        // The path can contain spaces.
-        let mount_point = rest.strip_prefix(path).unwrap_or_default().trim();
-        if !mount_point.is_empty() {
-            problems.push(format!(
-                "{host}: {path} would be on the wrong disk: {mount_point} is listed in /etc/fstab but is not mounted (run `mount {mount_point}`)"
-            ));
-        } else if ["tmpfs", "ramfs"].contains(&fs_type) {
+    for (fs_type, NewDataDir { path, .. }) in output.map_or("", String::as_str).lines().zip(dirs) {
+        if ["tmpfs", "ramfs"].contains(&fs_type) {
             problems.push(format!(
                 "{host}: {path} would be in memory ({fs_type}) and lose its data on reboot: mount a disk there, or choose another directory"
             ));
@@ -97,13 +111,12 @@ mod tests {
             |path, must_be_empty, has_lost_and_found| NewDataDir { path, must_be_empty, has_lost_and_found };
         let dirs =
             [dir("/srv/pg", true, true), dir("/mnt/etcd", false, true), dir("/mnt/a/b c", true, false)];
-        let output = "ext2/ext3 /srv/pg \ntmpfs /mnt/etcd \nbtrfs /mnt/a/b c /mnt/a\n";
+        let output = "ext2/ext3\ntmpfs\nbtrfs\n";
         let answer = Fact::Present(output.to_owned());
         let facts =
             Facts { query_outputs: [(probe_script(&dirs).unwrap(), answer)].into(), ..Facts::default() };
         insta::assert_snapshot!(find_problems("n1", &dirs, &facts).join("\n"), @"
         n1: /mnt/etcd would be in memory (tmpfs) and lose its data on reboot: mount a disk there, or choose another directory
-        n1: /mnt/a/b c would be on the wrong disk: /mnt/a is listed in /etc/fstab but is not mounted (run `mount /mnt/a`)
         n1: /srv/pg is a mount point, but PostgreSQL requires an empty directory: use a subdirectory, such as /srv/pg/data
         ");
         assert_eq!(find_problems("n1", &[], &facts), Vec::<String>::new());
@@ -119,6 +132,6 @@ mod tests {
             has_lost_and_found: false,
         }]);
         let out = std::process::Command::new("sh").arg("-c").arg(script.unwrap()).output().unwrap();
-        assert_eq!(String::from_utf8_lossy(&out.stdout), "proc /proc/no/such \n");
+        assert_eq!(String::from_utf8_lossy(&out.stdout), "proc\n");
     }
 }

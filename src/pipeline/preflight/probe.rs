@@ -69,6 +69,13 @@ pub(crate) async fn probe_hosts<'a>(
     for host in &workspace.hosts {
         let name = host.name.as_str();
         let Some(additions) = additions.get(name) else { continue };
+        blockers.extend(
+            observed
+                .facts
+                .get(name)
+                .into_iter()
+                .flat_map(|facts| data_dirs::missing_mounts(workspace, name, facts)),
+        );
         removals.add(name, &additions.packages, probed.get(name));
         let Some(facts) = probed.get(name) else { continue };
         remarks.extend(sysctl_overrides::override_remarks(name, &additions.sysctls, facts));
@@ -95,6 +102,9 @@ fn additions_by_host<'a>(
             }
             Kind::Sysctl(sysctl) if matches!(assessment.change, Change::Update(_)) => {
                 additions.entry(&assessment.host).or_default().sysctls.push(sysctl);
+            }
+            _ if matches!(assessment.change, Change::Create(_) | Change::Update(_)) => {
+                additions.entry(&assessment.host).or_default();
             }
             _ => {}
         }

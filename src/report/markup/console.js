@@ -52,18 +52,24 @@ function verdict() {
   if (!status) return ["neutral", "Connecting to the nodes…"];
   const lost = status.members.filter(isLost).map((member) => member.host);
   const problems = [...status.troubles, ...status.unknown];
+  // The headline leaves out the cause and the remedy, which the list has.
+  const brief = (text = "") => text.split(/[:;] /)[0];
   const loss = lost.length > 0 && `${lost.join(", ")} ${lost.length > 1 ? "are" : "is"} unreachable`;
   const primary = status.members.find((member) => member.role === "leader" && member.health === "well");
   const writes = primary ? `PostgreSQL runs with ${primary.host} as the primary.` : "";
   const outages = status.outages.map((name) => name.replace(/^postgres$/, "PostgreSQL").replace(/^vip\.(.*)/, "the $1 VIP"));
   const [tone, headline, effect] = {
     healthy: ["good", "✓ Healthy", `All nodes respond. ${writes}`],
-    degraded: ["warning", `▲ Degraded: ${loss || problems[0]}`, `No service is known to be down. ${writes}`],
+    degraded: ["warning", `▲ Degraded: ${loss || brief(problems[0])}`, `No service is known to be down. ${writes}`],
     down: ["critical", `✕ Outage of ${new Intl.ListFormat("en").format(outages)}`, loss && `${loss}.`],
-    unknown: ["warning", `Partly unknown: ${loss || problems[0] || "a node is unreachable"}`, writes],
+    unknown: ["warning", `Partly unknown: ${loss || brief(problems[0]) || "a node is unreachable"}`, writes],
   }[status.state];
   const list = h("ul", problems.map((text) => h("li", prose(text))));
-  return [tone, headline, h("p", effect, " ", reminders()), problems.length > 0 && disclosure("problems", `Details (${problems.length})`, list)];
+  const others = [...new Set(problems.map(brief))].filter((text) => !headline.includes(text) && !lost.some((host) => text.split(" ").includes(host)));
+  return [tone, headline,
+    status.failover_blocker && h("p", h("b", "Failover is impossible: "), prose(status.failover_blocker), "."),
+    others.length > 0 && h("p", prose(`Also: ${others.slice(0, 4).join("; ")}${others.length > 4 ? "; …" : "."}`)),
+    h("p", effect, " ", reminders()), problems.length > 0 && disclosure("problems", `Details (${problems.length})`, list)];
 }
 
 function showPanel({ title, commands, view, isWide }) {

@@ -14,16 +14,21 @@ function nodeCard(status, node) {
   const vips = Object.entries(status).filter(([key, vip]) => key.endsWith("vip") && vip?.holders?.includes(node.name));
   const services = status.services.filter((service) => service.host === node.name);
   const failing = services.filter((service) => service.health !== "well");
-  const tone = failing.some((service) => service.health === "broken") ? "warning" : HEALTH_TONES[member.health];
+  const isOutage = status.outages.includes("postgres");
+  // A replica has nothing to stream while there is no primary.
+  const isWaiting = isOutage && !isLeader(member) && /^(running|in archive recovery)$/.test(member.state) && !/DOWN/.test(member.etcd);
+  const tone = failing.some((service) => service.health === "broken") ? "warning" : isWaiting ? "neutral" : HEALTH_TONES[member.health];
   const lag = !isLeader(member) && member.lag && member.lag !== "-" && `, lag ${member.lag}`;
   const effectView = (effect) => {
-    const text = effect.replace("tolerated: ", "").replace(/writes continue/, isLeader(member) ? "writes resume after a failover" : "$&");
-    return h(/: (no |unavailable)/.test(effect) ? "p.outage" : "p", prose(text));
+    const afterFailover = status.failover_blocker ? "no writes, because failover is impossible" : "writes resume after a failover";
+    const writes = isOutage ? "no writes, as now" : isLeader(member) ? afterFailover : "$&";
+    const text = effect.replace("tolerated: ", "").replace(/writes continue/, writes);
+    return h(/: (no |unavailable)/.test(text) ? "p.outage" : "p", prose(text));
   };
   return h(`article.node.${tone}`, heading,
     h("p", member.role && badge(isLeader(member) ? "info" : "neutral", member.role === "leader" ? "★ primary" : member.role.replace("_", " ")),
       vips.map(([, vip]) => badge("info", `VIP ${vip.address}`)), tone === "warning" && badge(tone, "unhealthy")),
-    member.state && h("div", `PostgreSQL: ${member.state}`, tone === "warning" && member.state === "running" ? "" : lag),
+    member.state && h("div", isWaiting ? "PostgreSQL: waits for a primary" : [`PostgreSQL: ${member.state}`, tone === "warning" && member.state === "running" ? "" : lag]),
     h("small", [member.etcd && "etcd", ...new Set(services.map((service) => service.component))].filter(Boolean).join(" · ")),
     failing.map((service) => h("div", badge(HEALTH_TONES[service.health], `${service.unit} ${service.state}`))),
     h("footer", h("small", `If ${node.name} fails${status.members.some(isLost) ? " too" : ""}`),
@@ -46,7 +51,7 @@ function dataPanel(records) {
   const ranges = ofType(records, "backups").flatMap((backups) => (backups.ranges ?? []).map((one) => range(backups, one)).reverse());
   const store = (one) => item(
     [badge(one.is_protected ? "neutral" : "warning", one.is_protected ? one.store : `${one.store}: no backup`), one.backup],
-    [prose(`Copies: ${one.copies}. Lost with all its nodes: ${one.loss}. `), one.restore && h("code", one.restore)]);
+    [prose(`Copies: ${one.copies}. Loss if all its nodes are destroyed: ${one.loss.replace(/: (.*)/, " ($1)")}. `), one.restore && h("code", one.restore)]);
   return [
     ofType(records, "backup_problem").map((problem) => item([badge("critical", "problem"), prose(problem.message)])),
     orElse(ofType(records, "store").map(store), "The inventory has no persistent data."),

@@ -3,6 +3,7 @@
 const STATES = {
   primary: ["info", "primary"],
   up: ["replica", "reaches the primary"],
+  stopped: ["neutral", "its replica is stopped"],
   down: ["warning", "reaches no primary"],
   blocked: ["warning", "waits for a standby"],
   off: ["critical", "down"],
@@ -22,7 +23,10 @@ function lanes(records, since) {
   const events = (node) => ofType(records, "node_event").filter((event) => event.node === node);
   const lane = (name, selector, ...bars) => [h("span", name), h(selector, bars)];
   const nodeLane = (node) => lane(node, "div.lane",
-    periods(states[node]).map(({ state, time, end }) => bar(STATES[state][0], time, end, STATES[state][1])),
+    periods(states[node]).map(({ state, is_member_stopped, time, end }) => {
+      const [tone, text] = STATES[is_member_stopped ? "stopped" : state];
+      return bar(tone, time, end, text);
+    }),
     events(node).map((event) => bar("mark", event.time, event.time, event.text)));
   const clusterLane = (name, kind, tone) => lane(name, "div.lane.plain",
     events("").filter((event) => event.kind === kind).map((event) => bar(tone, event.time, event.until ?? event.time, event.text)));
@@ -38,7 +42,7 @@ function lanes(records, since) {
       events("").some((event) => event.kind === "alert") && clusterLane("Alerts", "alert", "warning"),
       h("small", timeZone), h("div.axis", [0, 0.25, 0.5, 0.75, 1].map(tick)),
     ), { role: "img", ariaLabel: "Timeline of the incidents and events that are listed below" }),
-    h("p.legend", ["primary", "up", "down", "off"].map((state) => h(`small.key.${STATES[state][0]}`, STATES[state][1])),
+    h("p.legend", ["primary", "up", "stopped", "down", "off"].map((state) => h(`small.key.${STATES[state][0]}`, STATES[state][1])),
       h("small", "● event"), h("small", "▨ no record")),
   ];
 }

@@ -14,8 +14,7 @@ use crate::secrets::pki;
 /// certificate.
 pub(super) const CERTIFICATE_PATH: &str = "/etc/hacluster/ingress/tls.crt";
 const DAY: u64 = 86_400;
-/// The number of days before expiry at which `status` starts to warn and `apply` renews the
-/// certificate.
+/// The number of days before expiry at which `status` starts to warn.
 const RENEWAL_DAYS: u64 = 30;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

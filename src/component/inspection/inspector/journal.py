@@ -25,6 +25,8 @@ PATRONI = {
     "cloned": r"INFO: replica has been created",
 }
 ETCD = {
+    "etcd_alarm": r'"alarm raised","alarm":"(\w+)"',
+    "etcd_alarm_ended": r'"alarm disarmed","alarm":"(\w+)"',
     "etcd_leader_lost": r"raft\.node: \w+ lost leader",
     "etcd_leader": r"raft\.node: \w+ (?:elected|changed) leader",
 }

@@ -2,6 +2,7 @@
 //! the current timeline is restorable. A script that `[backup]` installs decides when a backup is
 //! overdue.
 
+pub(crate) mod access;
 pub(crate) mod backups;
 pub(crate) mod dumps;
 pub(crate) mod restorable;

@@ -9,7 +9,7 @@ pub(super) const PATRONI_DEFAULTS: [(&str, &str); 5] = [
     ("track_commit_timestamp", "off"),
 ];
 /// The settings whose values Patroni computes, and which vary by member and over time.
-pub(super) const PATRONI_MANAGED: [&str; 12] = [
+pub(super) const PATRONI_MANAGED: [&str; 13] = [
     "hot_standby_feedback",
     "primary_conninfo",
     "primary_slot_name",
@@ -21,6 +21,7 @@ pub(super) const PATRONI_MANAGED: [&str; 12] = [
     "recovery_target_time",
     "recovery_target_timeline",
     "recovery_target_xid",
+    "restore_command",
     "synchronous_standby_names",
 ];
 /// The settings that `initdb` writes to the file that becomes `postgresql.base.conf`. The flag is

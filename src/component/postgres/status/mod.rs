@@ -41,7 +41,12 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     for host in cluster.hosts_with_role("patroni") {
         let result = cluster.facts.get(&host.name).and_then(|facts| facts.services.sql.get(&query));
         for slot in result.into_iter().flat_map(SqlResult::typed_rows::<SlotUsage>) {
-            section.findings.problems.extend(slot.lag_warning());
+            // A member's own line says whether it can catch up, and the primary replaces its lost slot.
+            if !cluster.hosts_with_role("patroni").any(|member| {
+                member.name.to_lowercase().replace(['-', '.'], "_") == slot.name && slot.is_lost
+            }) {
+                section.findings.problems.extend(slot.lag_warning());
+            }
             // A subscription creates its own `pg_` slots during the initial synchronization.
             if slot.name.starts_with(UPGRADE_SLOT_PREFIX) {
                 has_upgrade_copy = true;

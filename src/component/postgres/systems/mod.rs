@@ -104,6 +104,12 @@ impl<'a> SystemCompatibility<'a> {
             let help = format!(
                 "set version = {packaged}, or packages = \"pgdg\" to use the PostgreSQL project's repository"
             );
+            let is_in_use = self.facts.values().any(is_installed);
+            let help = if is_in_use && packaged > wanted {
+                "install the release that the other nodes have, and then follow \"Upgrade Debian\" in the manual's guides/updates.md".to_owned()
+            } else {
+                help
+            };
             self.problem("postgres.version", message).help(help)
         };
         let extension = |(system, hosts): (String, Vec<&str>)| {

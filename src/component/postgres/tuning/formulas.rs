@@ -52,6 +52,13 @@ impl Formulas {
         vec![bounded("max_wal_size", size, "MB", limits, &reason)]
     }
 
+    /// Limits the WAL that is kept for an absent replica.
+    pub(super) fn slot_retention(&self) -> Option<(String, Derived)> {
+        let disk = Some(self.disk.size_mib).filter(|size| *size > 0)?;
+        let reason = format!("1/4 of the {} GiB disk, rounded down", disk >> 10);
+        Some(bounded("max_slot_wal_keep_size", round_down(disk / 4, 1), "MB", (1024, 65_536), &reason))
+    }
+
     fn workers(&self) -> Vec<(String, Derived)> {
         let cpus = self.cpus;
         let per_query = if self.workload == Workload::Oltp { 4 } else { 12 };

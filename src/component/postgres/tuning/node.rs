@@ -27,6 +27,9 @@ impl<'h> TunedNode<'h> {
     /// Returns the parameters of `server` that are specific to this node.
     pub(crate) fn parameters(&self, server: &ServerSizing) -> Parameters {
         let mut parameters = self.formulas(server).map(|formulas| formulas.parameters()).unwrap_or_default();
+        if server.table == "postgres" {
+            parameters.extend(self.formulas(server).and_then(|formulas| formulas.slot_retention()));
+        }
         parameters.retain(|name, _| server.parameter(name).is_none());
         let total = self.budget.total_mib;
         let resolve = |name: &str, value: &str, source: &str| match percentage_of(value, total) {

@@ -31,6 +31,8 @@ pub struct EtcdEndpoint {
 pub struct EtcdFact {
     /// Whether the data directory contains a WAL. A failed start leaves only `member/snap`.
     pub has_data: bool,
+    /// Whether etcd crashes because its data is corrupt, or older than what it has acknowledged.
+    pub is_damaged: bool,
     /// Whether the cluster was rebuilt from this member after a loss of quorum.
     pub is_rebuilt: bool,
     /// Whether `/health` on the metrics port returns true.
@@ -78,7 +80,9 @@ pub(crate) fn probe_task(endpoint: &EtcdEndpoint) -> Task {
     let mark = |test, name, line| {
         Task::file_test(test, &format!("{data}/member/{name}")).and(&Task::print_line(line))
     };
-    mark("-d", "wal", "data").then(&mark("-e", "rebuilt", "rebuilt")).then(&Task::shell(&requests))
+    mark("-d", "wal", "data")
+        .then(&mark("-e", "rebuilt", "rebuilt"))
+        .then(&Task::shell(&requests).or(&Task::call("evaluate", [include_str!("damage.pl"), data])))
 }
 
 /// Returns the curl options for a member: the timeout, the certificates, and a newline after each

@@ -13,8 +13,12 @@ const AUTH_ENABLED_ERRORS: [&str; 2] = ["user name is empty", "permission denied
 /// order.
 pub(crate) fn parse_fact(body: &str) -> EtcdFact {
     let has_line = |text| body.lines().any(|line| line == text);
-    let mut fact =
-        EtcdFact { has_data: has_line("data"), is_rebuilt: has_line("rebuilt"), ..EtcdFact::default() };
+    let mut fact = EtcdFact {
+        has_data: has_line("data"),
+        is_damaged: has_line("damaged"),
+        is_rebuilt: has_line("rebuilt"),
+        ..EtcdFact::default()
+    };
     for json in json_responses(body) {
         if let Some(health) = json.get("health") {
             fact.is_healthy = health.as_str() == Some("true");

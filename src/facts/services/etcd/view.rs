@@ -7,6 +7,8 @@ use crate::base::printed_command::HACLUSTER;
 use crate::base::quorum::margin;
 use crate::facts::reading::{Fact, Health, ObservedHealth, VoteTally};
 
+const COMPACT: &str = r"etcdctl compact $(etcdctl endpoint status -w fields | grep -Pom1 'Revision\D+\K\d+')";
+
 /// The membership, health and remaining fault tolerance of an etcd cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EtcdView {
@@ -130,7 +132,7 @@ impl EtcdView {
         };
         (!alarms.is_empty()).then(|| {
             format!(
-                "{title} rejects writes (alarm {}): {place}, free space with `etcdctl compact REVISION` and \
+                "{title} rejects writes (alarm {}): {place}, free space with `{COMPACT}` and \
                  `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected \
                  member and run `{HACLUSTER} apply` to rejoin it)",
                 alarms.join(", ")

@@ -27,6 +27,8 @@ pub struct PatroniView {
     /// The seconds since each Patroni lease was renewed, oldest first. A healthy member renews its
     /// lease every few seconds.
     pub lease_ages: Vec<u64>,
+    /// The faults of other services that keep a host from serving as the primary, if those were checked.
+    pub obstacles: BTreeMap<String, String>,
 }
 
 /// One member in the response to `GET /cluster`.

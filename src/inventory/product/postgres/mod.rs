@@ -41,8 +41,8 @@ choice! {
     /// How the standbys that must confirm a commit are chosen.
     SynchronousMode: "\"priority\" or \"quorum\"" { Priority = "priority", Quorum = "quorum" }
     /// Use of a hardware or software watchdog by Patroni.
-    Watchdog: "\"automatic\", \"required\" or \"off\"" {
-        Automatic = "automatic", Required = "required", Off = "off",
+    Watchdog: "\"automatic\", \"software\", \"required\" or \"off\"" {
+        Automatic = "automatic", Software = "software", Required = "required", Off = "off",
     }
 }
 
@@ -104,7 +104,7 @@ table! {
         tls_certificate: Option<SecretName>;
         /// secret with the private key of `tls_certificate`
         tls_key: Option<SecretName>;
-        /// whether a watchdog resets the node if Patroni hangs
+        /// whether a watchdog resets the node if Patroni hangs; "software" loads the kernel's own if there is no other
         watchdog: Watchdog = Watchdog::Automatic;
         /// data directory; /var/lib/postgresql/VERSION/CLUSTER by default
         data: Option<HostPath>;

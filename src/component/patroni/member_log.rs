@@ -1,13 +1,12 @@
-//! Reports a `pre_promote` hook that prevents failover.
-//!
-//! Patroni gives up the leader lock if the hook fails, and its REST API does not show why.
+//! Reads the causes that only a member's log shows: a `pre_promote` hook that prevents failover, and the error that
+//! keeps a replica from streaming.
 
 use crate::base::printed_command::HACLUSTER;
-use crate::facts::{Fact, Needs};
+use crate::facts::Needs;
 use crate::inventory::Host;
 use crate::report::section::StatusContext;
 
-const PROGRAM: &str = include_str!("promotion_hook.pl");
+const PROGRAM: &str = include_str!("member_log.pl");
 
 pub(crate) fn add_needs(host: &Host, needs: &mut Needs) {
     if host.has("patroni") {
@@ -16,13 +15,39 @@ pub(crate) fn add_needs(host: &Host, needs: &mut Needs) {
 }
 
 /// Returns one message for each member whose hook is missing, or failed while there is no primary.
-pub(super) fn problems(cluster: &StatusContext<'_>) -> Vec<String> {
+pub(super) fn hook_problems(cluster: &StatusContext<'_>) -> Vec<String> {
     let has_primary = cluster.view.services.patroni.leader().is_some();
-    let problem = |host: &Host| match cluster.facts.get(&host.name)?.query_outputs.get(PROGRAM)? {
-        Fact::Present(output) => describe(&host.name, output, has_primary),
-        _ => None,
+    let problem = |host: &Host| {
+        describe(&host.name, cluster.query_output(&host.name, PROGRAM)?.lines().next()?, has_primary)
     };
     cluster.hosts_with_role("patroni").filter_map(problem).collect()
+}
+
+/// Returns the cause and the next command for an unhealthy member, as the end of a sentence.
+pub(super) fn explanation(cluster: &StatusContext<'_>, host: &str) -> String {
+    let error = cluster.query_output(host, PROGRAM).map(|output| output.lines().nth(1).unwrap_or_default());
+    error.map(|error| explain(host, error)).unwrap_or_default()
+}
+
+fn explain(host: &str, error: &str) -> String {
+    let (logs, reinit) =
+        (format!("see `{HACLUSTER} logs patroni --on {host}`"), format!("run `{HACLUSTER} reinit {host}`"));
+    let mentions = |texts: &[&str]| texts.iter().any(|text| error.contains(text));
+    if error.is_empty() {
+        format!("; {logs}")
+    } else if mentions(&["restored log file"]) {
+        ": it is catching up from the WAL archive".to_owned()
+    } else if mentions(&["has already been removed", "can no longer access replication slot"]) {
+        format!(
+            ": the primary has removed WAL that it needs; unless it catches up from the archive, {reinit}"
+        )
+    } else if mentions(&["Failed to rewind", "server's history", "checkpoint record", "system ID mismatch"]) {
+        format!(": {error}; {reinit}")
+    } else if mentions(&["authentication failed", "certificate", "permission denied", "not permitted"]) {
+        format!(": {error}; run `{HACLUSTER} apply`")
+    } else {
+        format!(": {error}; {logs}")
+    }
 }
 
 fn describe(host: &str, output: &str, has_primary: bool) -> Option<String> {

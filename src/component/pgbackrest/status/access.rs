@@ -1,0 +1,35 @@
+//! Tests whether a node could use the repository. A replica otherwise first tries that when it is promoted.
+
+use crate::base::printed_command::HACLUSTER;
+use crate::base::shell::quote;
+use crate::facts::Needs;
+use crate::inventory::{Host, Inventory};
+use crate::report::section::StatusContext;
+
+pub(crate) const PROGRAM: &str = include_str!("access.pl");
+
+pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+    if host.has("backup") && inventory.has_built_in("backup") {
+        needs.add_perl_query(PROGRAM, &[inventory.cluster.name.to_string()]);
+    }
+}
+
+pub(crate) fn problem(cluster: &StatusContext<'_>, host: &str) -> Option<String> {
+    let exec = format!("{HACLUSTER} exec --on {host} --");
+    let keeper = cluster.inventory.setting("backup.host").and_then(|name| name.as_str());
+    Some(match cluster.query_output(host, PROGRAM)?.trim().split_once(' ')? {
+        ("unwritable", path) => {
+            format!("pgBackRest on {host} cannot write to {path}; run `{exec} chown -R postgres: {path}`")
+        }
+        ("stopped", stanza) => {
+            let option = if stanza == "all" { String::new() } else { format!(" --stanza={}", quote(stanza)) };
+            format!(
+                "pgBackRest was stopped on {host}; run `{exec} runuser -u postgres -- pgbackrest start{option}`"
+            )
+        }
+        _ if keeper.is_some_and(|name| cluster.view.unreachable.iter().any(|lost| lost == name)) => {
+            return None;
+        }
+        (_, error) => format!("{host} cannot use the backup repository: {error}; run `{HACLUSTER} apply`"),
+    })
+}
