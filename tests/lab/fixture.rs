@@ -31,6 +31,8 @@ pub enum StartState {
     Backups,
     /// Like `Applied`, with Redis and Sentinel on three nodes.
     Sentinel,
+    /// The settings that `init` writes, with backups, a pooler, Redis and the firewall.
+    Pooled,
     /// Like `Applied`, with a backup repository in an S3 bucket that has a first backup.
     Bucket,
     /// Two database servers and a witness, beside a plain PostgreSQL server from which they can import.
@@ -60,6 +62,7 @@ impl StartState {
             Self::Synchronous => ("synchronous", Self::Applied, enable_synchronous_replication),
             Self::Backups => ("backups", Self::Applied, fixtures::enable_backups),
             Self::Sentinel => ("sentinel", Self::Applied, fixtures::enable_sentinel),
+            Self::Pooled => ("pooled", Self::Fresh, fixtures::install_pooled),
             Self::Bucket => ("bucket", Self::Applied, fixtures::enable_bucket_backups),
             Self::Import => ("import", Self::Fresh, fixtures::install_with_source),
             Self::Regions => ("regions", Self::Fresh, fixtures::install_regions),

@@ -179,8 +179,10 @@ impl OperatorDir {
     /// `hacluster` on its `PATH`.
     pub fn shell(&self, lab: &Lab, limit: Duration, script: &str) -> Result<TimedCommand> {
         let bin = self.path("bin");
-        if !bin.exists() {
-            let linked = fs::create_dir(&bin).and_then(|()| symlink(&self.binary, bin.join("hacluster")));
+        let link = bin.join("hacluster");
+        if fs::read_link(&link).ok().as_ref() != Some(&self.binary) {
+            let _ = fs::remove_file(&link);
+            let linked = fs::create_dir_all(&bin).and_then(|()| symlink(&self.binary, link));
             linked.map_err(|error| format!("{}: {error}", bin.display()))?;
         }
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());

@@ -19,6 +19,7 @@ mod bookworm;
 mod boot_order;
 mod s3_faults;
 mod disruption_budget;
+mod second_year;
 mod secret_canary;
 mod public_address;
 mod public_certificate;
@@ -151,6 +152,7 @@ pub mod fixtures {
     pub use super::recovery::enable_backups;
     pub use super::regions::install_regions;
     pub use super::restored::enable_bucket_backups;
+    pub use super::second_year::install_pooled;
     pub use super::sentinel::enable_sentinel;
 }
 
@@ -254,6 +256,7 @@ const OTHERS: &[&[Drill]] = &[
     ports::DRILLS,
     power::DRILLS,
     promotion_hook::DRILLS,
+    second_year::DRILLS,
     prune::DRILLS,
     public_certificate::DRILLS,
     quorum_lost::DRILLS,

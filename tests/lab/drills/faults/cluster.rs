@@ -46,6 +46,12 @@ fn unreachable_nas_is_deferred(stage: &mut Stage) -> Result<String> {
 /// The time in seconds for which the old primary stays frozen after another member has taken over.
 const EXTRA_FREEZE_SECONDS: u64 = 5;
 
+/// Sends the other replicas WAL that the synchronous standby lacks, as a freeze sometimes does. Only that standby can be
+/// promoted, so the others are then rewound at the same time.
+const OUTRUN_SYNCHRONOUS_STANDBY: &str = r#"sql() { runuser -u postgres -- psql -XAtqc "$1"; }
+cd / && kill -STOP "$(sql "select pid from pg_stat_replication where sync_state = 'sync'")" &&
+sql 'set synchronous_commit = local; select txid_current()' && sleep 0.3"#;
+
 fn frozen_primary_is_replaced(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
@@ -53,7 +59,8 @@ fn frozen_primary_is_replaced(stage: &mut Stage) -> Result<String> {
     let observer = HOSTS.into_iter().find(|other| *other != leader).ok_or("no other host to query")?;
     let signal_all = "systemctl kill --kill-whom=all --signal";
     stage.allow_outage(host);
-    stage.lab.sh(host, &format!("{signal_all}=STOP patroni"))?;
+    let since = crate::inserter::unix_time();
+    stage.lab.sh(host, &format!("{OUTRUN_SYNCHRONOUS_STANDBY} && {signal_all}=STOP patroni"))?;
     let start = Instant::now();
     let new_leader = wait_for("another leader", seconds(45), Duration::from_millis(300), || {
         let current = cluster.leader(observer)?;
@@ -68,6 +75,11 @@ fn frozen_primary_is_replaced(stage: &mut Stage) -> Result<String> {
     cluster.wait_healthy(&HOSTS, seconds(120))?;
     let rejoin_seconds = resumed_at.elapsed().as_secs_f64();
     ensure!(cluster.leader(observer)? == new_leader, "{new_leader} is no longer the leader");
+    for replica in HOSTS.into_iter().filter(|other| *other != leader && *other != new_leader) {
+        let log = stage.lab.sh(replica, &format!("journalctl -u patroni --since @{since:.0}"))?;
+        ensure!(log.contains("running pg_rewind"), "{replica} was ahead, but was not rewound: {log}");
+        stage.allow_outage(replica);
+    }
     stage.record_measurement("time to failover", took);
     Ok(format!(
         "{new_leader} led after {took:.1} s, {leader} followed {rejoin_seconds:.1} s after it went on"
