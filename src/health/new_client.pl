@@ -7,14 +7,18 @@ my $config = join '', <$file>;
 my ($bin) = $config =~ /^  bin_dir: (\S+)/m or exit;
 my ($client, $replica) = map { +{ ($config =~ /^    $_:\n((?:      .*\n)+)/m)[0] =~ /(\w+): "?(.*?)"?$/mg } } qw(rewind replication);
 s/\\(?:u(\w{4})|(.))/defined $1 ? chr hex $1 : $2/ge for $client->{password}, $replica->{password};
-my $password = $replica->{password} =~ s/(\W)/sprintf '%%%02X', ord $1/ger;
 $own = $address if $pooler && !main::check_address($address);
 main::switch_user('postgres') and exit;
-@ENV{qw(PGPASSWORD PGSSLMODE PGSSLROOTCERT)} = @$client{qw(password sslmode sslrootcert)};
-@ENV{qw(PGCONNECT_TIMEOUT PGAPPNAME)} = (3, 'hacluster-status');
-my $connect = '\connect -reuse-previous=off postgresql:/';
-main::set_input("\\echo \@replication\n$connect/$replica->{username}:$password\@127.0.0.1:$port/postgres?replication=true\n"
-        . ($pooler ? "\\echo \@pooler\n$connect/hacluster-status\@$own:$pooler/postgres\n" : ''));
+@ENV{qw(PGSSLMODE PGSSLROOTCERT PGCONNECT_TIMEOUT PGAPPNAME)} = (@$client{qw(sslmode sslrootcert)}, 3, 'hacluster-status');
+# psql starts on the local socket, so that the passwords appear only in its input.
+my $connect = sub {
+    my ($name, $login, $server) = @_;
+    my $password = $login->{password} =~ s/(\W)/sprintf '%%%02X', ord $1/ger;
+    return "\\echo \@$name\n\\connect -reuse-previous=off postgresql://$login->{username}:$password\@$server\n";
+};
+main::set_input(
+    $connect->('client', $client, "$address:$port/postgres")
+        . $connect->('replication', $replica, "127.0.0.1:$port/postgres?replication=true")
+        . ($pooler ? $connect->('pooler', { username => 'hacluster-status' }, "$own:$pooler/postgres") : ''));
 open STDERR, '>&', \*STDOUT;
-print "\@client\n";
-main::execute("$bin/psql", qw(-Xqw -v ON_ERROR_STOP=1 -d postgres -h), $address, '-p', $port, '-U', $client->{username});
+main::execute("$bin/psql", qw(-Xqw -v ON_ERROR_STOP=1 -p), $port);

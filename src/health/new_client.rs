@@ -83,8 +83,11 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let clients = cluster
         .hosts_with_role("patroni")
         .filter(|host| uses_vip(cluster.inventory, host) || host.name == primary);
-    let results: BTreeSet<_> =
-        clients.filter_map(|host| cluster.query_output(&host.name, PROGRAM)).map(parse).collect();
+    let results: BTreeSet<_> = clients
+        .filter_map(|host| cluster.query_output(&host.name, PROGRAM))
+        .filter(|output| output.starts_with('@'))
+        .map(parse)
+        .collect();
     for (connection, refusal, error) in results.iter().flatten() {
         let remedy = match (*connection, refusal) {
             (_, Refusal::TimedOut) if results.len() == 1 => {

@@ -7,7 +7,7 @@ use hacluster::playbook::resource::Kind;
 
 use super::{Cluster, inventory_with_every_component};
 
-/// The services whose restart neither interrupts a client nor affects a quorum.
+/// The services whose restart neither interrupts a client nor affects a quorum. pgBackRest must restart with its package.
 const UNPROTECTED: [&str; 8] = [
     "pgbackrest.service",
     "chrony.service",

@@ -6,7 +6,7 @@ old_time_zone_names() {
     for zone in Asia/Calcutta Europe/Kiev US/Eastern; do PGTZ=$zone prints 0 "$zone" sql 'show timezone'; done
     # The kernel's settings make the server end the session of a dead client within two minutes.
     prints 0 60 sql 'show tcp_keepalives_idle'
-    psql -wXc 'select 1' "$(hacluster output postgres.app.app.libpq_url)"
+    psql -wXc 'select 1' "$(hacluster output postgres.app.app.libpq_url | sed 's/app:[^@]*@/app@/')"
 }
 
 bounded_logs() {

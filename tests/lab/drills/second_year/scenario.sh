@@ -11,7 +11,7 @@ source "$here/health.sh"
 source "$here/procedures.sh"
 
 HOSTS=(node1 node2 node3 nas)
-export PGSSLROOTCERT=ca.crt PYTHONDONTWRITEBYTECODE=1
+export PGPASSFILE=pgpass PGSSLROOTCERT=ca.crt PYTHONDONTWRITEBYTECODE=1
 # The results go to descriptor 3.
 exec 3>&1 >&2
 trap 'jobs -p | xargs -r kill 2>/dev/null || :' EXIT
@@ -21,9 +21,9 @@ on_all() { for host in "${HOSTS[@]}"; do on "$host" "$1" || return; done; }
 sql_on() { on "$1" 'runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 app' <<<"$2"; }
 log_in() {
     hacluster output ca_certificate >ca.crt
-    PGPASSWORD=$(hacluster output postgres.app.password) VIP=$(hacluster output postgres.host)
+    (umask 077 && echo "*:*:*:app:$(hacluster output postgres.app.password)" >pgpass)
+    VIP=$(hacluster output postgres.host)
     TARGET="host=$VIP user=app sslmode=verify-full connect_timeout=5"
-    export PGPASSWORD
 }
 sql() { psql -wXAtq -v ON_ERROR_STOP=1 "$TARGET ${2:-}" -c "$1"; }
 # The VIP is cheaper to poll than the whole status.
