@@ -7,7 +7,7 @@ use crate::base::printed_command::HACLUSTER;
 use crate::facts::Needs;
 use crate::facts::services::sql::SqlQuery;
 use crate::inventory::{Host, Inventory};
-use crate::report::section::{StatusContext, StatusSection};
+use crate::report::section::{HealthFindings, StatusContext, StatusSection};
 
 const PROGRAM: &str = include_str!("new_client.pl");
 const LARGEST_CLIENT: &str = "select format('%s sessions belong to the user %s (application %L)', count(*), usename, application_name) client
@@ -88,20 +88,15 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         .filter(|output| output.starts_with('@'))
         .map(parse)
         .collect();
+    let HealthFindings { problems, unknown } = &mut section.findings;
     for (connection, refusal, error) in results.iter().flatten() {
         let remedy = match (*connection, refusal) {
             (_, Refusal::TimedOut) if results.len() == 1 => {
-                section
-                    .findings
-                    .unknown
-                    .push(format!("a new {connection} connection to PostgreSQL timed out"));
+                unknown.push(format!("a new {connection} connection to PostgreSQL timed out"));
                 continue;
             }
             ("client", Refusal::Login) => {
-                section
-                    .findings
-                    .problems
-                    .push(format!("a former primary could not rejoin: {error}; run `{HACLUSTER} apply`"));
+                problems.push(format!("a former primary could not rejoin: {error}; run `{HACLUSTER} apply`"));
                 continue;
             }
             ("client", Refusal::Certificate) => format!("run `{HACLUSTER} apply`"),
@@ -112,10 +107,7 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
             }
             _ => continue,
         };
-        section
-            .findings
-            .problems
-            .push(format!("new clients cannot connect to PostgreSQL: {error}; {remedy}"));
+        problems.push(format!("new clients cannot connect to PostgreSQL: {error}; {remedy}"));
         section
             .outages
             .extend(results.iter().all(|one| matches!(one, Some(("client", ..)))).then_some("postgres"));

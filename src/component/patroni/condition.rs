@@ -33,6 +33,12 @@ pub(super) fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
         .problems
         .extend(SynchronousSettings::from_view(patroni).and_then(|settings| settings.shortage(patroni)));
     problems.problems.extend(member_log::hook_problems(cluster));
+    for (name, _) in patroni.statuses.iter().filter(|(_, status)| status["xlog"]["paused"] == true) {
+        problems.problems.push(format!(
+            "WAL replay is paused on {name}; run `{HACLUSTER} exec --on {name} -- runuser -u postgres -- psql -p {} -c 'select pg_wal_replay_resume()'`",
+            cluster.inventory.postgres.port
+        ));
+    }
     let foreign =
         patroni.members.iter().filter(|row| !cluster.hosts.iter().any(|host| host.name == row.name));
     for row in foreign {
@@ -84,12 +90,10 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
         (Health::Healthy, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
             problems.problems.push(format!("{name} is not on the primary's timeline{source}"));
         }
-        (_, Some(status)) if status["xlog"]["paused"] == true => problems.problems.push(format!(
-            "WAL replay is paused on {name}; run `{HACLUSTER} exec --on {name} -- runuser -u postgres -- psql -p {} -c 'select pg_wal_replay_resume()'`",
-            cluster.inventory.postgres.port
-        )),
         (Health::Unhealthy, Some(status)) if status["state"] == "running" && held_lock.is_none() => {
-            problems.problems.push(format!("PostgreSQL on {name} is running but not streaming{source}{cause}"));
+            problems
+                .problems
+                .push(format!("PostgreSQL on {name} is running but not streaming{source}{cause}"));
         }
         (Health::Unhealthy, Some(status)) if status["state"] == "running" => {
             let problem = format!("{name} holds the leader lock but is not running as primary{source}");

@@ -64,18 +64,13 @@ pub(crate) async fn probe_hosts<'a>(
     };
     let probed =
         probe_all(&reached.ok, &workspace.hosts.iter().filter_map(host_needs).collect(), &()).await.ok;
-    let (mut blockers, mut remarks) = (Vec::new(), Vec::new());
+    let changed = observed.facts.iter().filter(|(name, _)| additions.contains_key(name.as_str()));
+    let mounts = changed.flat_map(|(name, facts)| data_dirs::missing_mounts(workspace, name, facts));
+    let (mut blockers, mut remarks) = (mounts.collect::<Vec<_>>(), Vec::new());
     let mut removals = apt_dry_run::ImpliedRemovals::default();
     for host in &workspace.hosts {
         let name = host.name.as_str();
         let Some(additions) = additions.get(name) else { continue };
-        blockers.extend(
-            observed
-                .facts
-                .get(name)
-                .into_iter()
-                .flat_map(|facts| data_dirs::missing_mounts(workspace, name, facts)),
-        );
         removals.add(name, &additions.packages, probed.get(name));
         let Some(facts) = probed.get(name) else { continue };
         remarks.extend(sysctl_overrides::override_remarks(name, &additions.sysctls, facts));
