@@ -70,7 +70,7 @@ pub(super) fn is_down(cluster: &StatusContext<'_>) -> bool {
     }
 }
 
-fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &StatusContext<'_>) {
+fn add_member_condition(found: &mut HealthFindings, host: &Host, cluster: &StatusContext<'_>) {
     let (patroni, name) = (&cluster.view.services.patroni, &host.name);
     let known = patroni.member_health(name);
     let cause = member_log::explanation(cluster, name);
@@ -79,16 +79,14 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
     let leader_timeline = patroni.lock_holder().and_then(|row| timeline(patroni.host_of(&row.name)));
     let Some(row) = patroni.members.iter().find(|row| patroni.host_of(&row.name) == name) else {
         if patroni.members.is_empty() {
-            problems.add(known.health, format!("the health of PostgreSQL on {name} is unknown"));
-        } else {
-            problems.problems.push(format!("{name} is not a member of the Patroni cluster{cause}"));
+            return found.add(known.health, format!("the health of PostgreSQL on {name} is unknown"));
         }
-        return;
+        return found.problems.push(format!("{name} is not a member of the Patroni cluster{cause}"));
     };
     let source = known.reported_by.map(|by| format!(" (reported by {by})")).unwrap_or_default();
     match (known.health, patroni.status_of(name)) {
         (Health::Healthy, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
-            problems.problems.push(format!("{name} is not on the primary's timeline{source}"));
+            found.problems.push(format!("{name} is not on the primary's timeline{source}"));
         }
         (Health::Unhealthy, Some(status)) if status["state"] == "running" && held_lock.is_none() => {
             problems
@@ -96,20 +94,21 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
                 .push(format!("PostgreSQL on {name} is running but not streaming{source}{cause}"));
         }
         (Health::Unhealthy, Some(status)) if status["state"] == "running" => {
-            let problem = format!("{name} holds the leader lock but is not running as primary{source}");
-            problems.problems.push(problem);
+            found
+                .problems
+                .push(format!("{name} holds the leader lock but is not running as primary{source}"));
         }
         (Health::Unhealthy, Some(status)) => {
             let state = status["state"].as_str().unwrap_or("unknown");
-            problems.problems.push(format!("PostgreSQL on {name} is in state {state:?}{source}{cause}"));
+            found.problems.push(format!("PostgreSQL on {name} is in state {state:?}{source}{cause}"));
         }
         (Health::Unhealthy, None) => {
             let observer = known.reported_by.map(|by| format!(" to {by}")).unwrap_or_default();
             let leader = held_lock.map(|_| format!(": it was the leader {}", patroni.describe_lock_age()));
             let stopped = (row.state == "stopped").then(|| ": it was stopped".to_owned());
             let detail = leader.or(stopped).unwrap_or_default();
-            problems.problems.push(format!("Patroni on {name} is not responding{observer}{detail}"));
+            found.problems.push(format!("Patroni on {name} is not responding{observer}{detail}"));
         }
-        (health, _) => problems.add(health, format!("the health of PostgreSQL on {name} is unknown")),
+        (health, _) => found.add(health, format!("the health of PostgreSQL on {name} is unknown")),
     }
 }
