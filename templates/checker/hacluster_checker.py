@@ -203,6 +203,9 @@ class Member:
 
     def stop_replaced_primary(self) -> float:
         """Kills a primary whose Patroni does not respond, once another member has been promoted."""
+        if os.path.exists(self.settings["standby_signal"]):
+            self.primary_timeline = 0
+            return 5
         with ThreadPoolExecutor() as pool:
             primaries = pool.map(self.request, [f"{url}/primary" for url in self.settings["peers"]])
         if not any(status and status.get("timeline", 0) > self.primary_timeline for status in primaries):

@@ -65,6 +65,7 @@ class CheckerTest(unittest.TestCase):
         ]
         self.responses = {"/cluster": {"members": rows}, "/history": [[1, 500, "reason"]]}
         member = checker.Member({"name": name, "patroni": "", "peers": ["b"], "ready_command": ["ready"]})
+        member.settings["standby_signal"] = self.directory / "standby.signal"
         member.request = self.responses.get
         self.execute = self.enterContext(mock.patch.object(checker, "execute"))
         self.execute.return_value.returncode = 0
@@ -101,6 +102,15 @@ class CheckerTest(unittest.TestCase):
             with mock.patch.object(checker, "responds", return_value=is_alive):
                 member.check()
             self.assertEqual("kill" in self.execute.call_args.args, is_killed, successor)
+
+    def test_a_former_primary_that_is_now_a_standby_is_not_killed(self):
+        member = self.member("a", "streaming")
+        member.check()
+        self.responses |= {"/cluster": None, "b/primary": {"timeline": 3}}
+        member.settings["standby_signal"].touch()
+        with mock.patch.object(checker, "responds", return_value=False):
+            member.check()
+        self.assertNotIn("kill", self.execute.call_args.args)
 
     def start_server(self, check):
         server = multiprocessing.get_context("fork").Process(target=checker.serve, args=("database", "root", check))
