@@ -89,9 +89,7 @@ fn add_member_condition(found: &mut HealthFindings, host: &Host, cluster: &Statu
             found.problems.push(format!("{name} is not on the primary's timeline{source}"));
         }
         (Health::Unhealthy, Some(status)) if status["state"] == "running" && held_lock.is_none() => {
-            problems
-                .problems
-                .push(format!("PostgreSQL on {name} is running but not streaming{source}{cause}"));
+            found.problems.push(format!("PostgreSQL on {name} is running but not streaming{source}{cause}"));
         }
         (Health::Unhealthy, Some(status)) if status["state"] == "running" => {
             found
