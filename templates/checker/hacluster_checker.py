@@ -190,7 +190,11 @@ class Member:
             return
         ends = [*(row[:2] for row in history), (status["timeline"], position)]
         publish("archive-permit", f"{uptime():.0f}\n" + "".join(f"{timeline} {end}\n" for timeline, end in ends))
-        if self.detached_checks > 5 and self.restarted_for_timeline != status["timeline"] and self.has_diverged(history):
+        if (
+            self.detached_checks > 5
+            and self.restarted_for_timeline != status["timeline"]
+            and self.has_diverged(history)
+        ):
             print("restarting Patroni, so that it rewinds this replica", flush=True)
             self.restarted_for_timeline = status["timeline"]
             execute("systemctl", "try-restart", "--no-block", "patroni.service")
