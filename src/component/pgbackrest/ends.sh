@@ -1,17 +1,17 @@
 # shellcheck shell=sh disable=SC2154
 # Waits for $unit to finish, and prints the backup's progress, such as `40 %`.
-said() { systemctl show --value -p "$1" "$unit"; }
+unit_property() { systemctl show --value -p "$1" "$unit"; }
 # Wait until the unit's start job disappears, which happens when the backup has finished.
 while systemctl list-jobs --no-legend "$unit" | grep -q start; do
     (cd / && runuser -u postgres -- pgbackrest --output=json info) |
         perl -e "$parse_info" | sed -n 's/^progress \(.*\)/\1 %/p'
     sleep 2
 done
-[ "$(said Result)" = success ] || {
+[ "$(unit_property Result)" = success ] || {
     # journald records no invocation for a process that has already exited.
     journalctl --sync
-    { journalctl -q -o cat -n 20 "_SYSTEMD_INVOCATION_ID=$(said InvocationID)" | grep . ||
-        journalctl -q -o cat -n 20 --since -1min "_SYSTEMD_UNIT=$unit" + "_PID=$(said ExecMainPID)"; } >&2
+    { journalctl -q -o cat -n 20 "_SYSTEMD_INVOCATION_ID=$(unit_property InvocationID)" | grep . ||
+        journalctl -q -o cat -n 20 --since -1min "_SYSTEMD_UNIT=$unit" + "_PID=$(unit_property ExecMainPID)"; } >&2
     exit 1
 }
 # A full backup makes up for a failed differential one, which `status` would report until the next.
