@@ -10,18 +10,20 @@ is_shutdown_overdue() {
     grep -qs '^stopping' postmaster.pid && [ $(($(date +%s) - $(stat -c %Y postmaster.pid))) -ge $grace ]
 }
 
-# A replica marks the WAL that it receives as archived. After a promotion, the segments that the
-# previous primary did not archive are therefore queued again, as far as pg_wal still has them.
+# A replica marks the WAL that it receives as archived, and a rewind or a crash leaves segments without any mark. After a
+# promotion, the segments that earlier primaries did not archive are therefore queued, as far as pg_wal still has them.
 queue_missing_segments() {
-    archived=$(timeout 30 pgbackrest --stanza="$stanza" repo-ls --recurse "archive/$stanza") || return 0
+    archived=$(timeout 30 pgbackrest --stanza="$stanza" repo-ls --recurse "archive/$stanza") || return
     archived=$(printf '%s\n' "$archived" | sed -n 's|.*/\([0-9A-F]\{24\}\)-.*|\1|p')
     [ -n "$archived" ] || return 0
-    for status in pg_wal/archive_status/????????????????????????.done; do
-        segment=$(basename "$status" .done)
+    for history in pg_wal/????????.history; do :; done
+    for path in pg_wal/????????????????????????; do
+        case $path in "${history%.history}"*) break ;; esac
+        segment=${path#*/}
         # A segment that a later timeline continues is incomplete.
-        for newest in pg_wal/????????"$(printf %s "$segment" | cut -c 9-)"; do :; done
-        if [ "$newest" = "pg_wal/$segment" ] && ! printf '%s\n' "$archived" | grep -qx "$segment"; then
-            mv "$status" "${status%.done}.ready"
+        for newest in pg_wal/????????"${segment#????????}"; do :; done
+        if [ "$newest" = "$path" ] && ! printf '%s\n' "$archived" | grep -qx "$segment"; then
+            touch "pg_wal/archive_status/$segment.ready" && rm -f "pg_wal/archive_status/$segment.done"
         fi
     done
 }
@@ -52,5 +54,6 @@ kill $watcher 2>/dev/null
 case $result:$file in 45:*.partial) exit 0 ;; esac
 # PostgreSQL takes a status above 125 for a crash of the command.
 [ $result -eq 0 ] || exit $((result > 125 ? 1 : result))
-case $file in *.history) queue_missing_segments ;; esac
+# The repository can restart just now, as during an apply. A listing that keeps failing must not stop archiving.
+case $file in *.history) for _ in 1 2 3; do queue_missing_segments && break; sleep 2; done ;; esac
 exit 0

@@ -408,19 +408,23 @@ fn a_promotion_queues_the_segments_that_the_archive_lacks() {
     let data = tempfile::tempdir().unwrap();
     let status = data.path().join("pg_wal/archive_status");
     fs::create_dir_all(&status).unwrap();
-    let [archived, missing, incomplete] = [3, 4, 5].map(|number| format!("00000001{number:016X}"));
-    fs::write(data.path().join("pg_wal/000000020000000000000005"), "").unwrap();
-    for segment in [&archived, &missing, &incomplete] {
-        fs::write(data.path().join("pg_wal").join(segment), "").unwrap();
+    let segments =
+        [(1, 2), (1, 3), (1, 4), (1, 5), (2, 5)].map(|(line, number)| format!("{line:08X}{number:016X}"));
+    let [archived, missing, _without_status, incomplete, _current] = &segments;
+    for name in segments.iter().map(String::as_str).chain(["00000002.history"]) {
+        fs::write(data.path().join("pg_wal").join(name), "").unwrap();
+    }
+    for segment in [archived, missing, incomplete] {
         fs::write(status.join(format!("{segment}.done")), "").unwrap();
     }
-    let pgbackrest = format!("echo 17-1/0000000100000000/{archived}-c348.gz");
-    let queued =
-        || [&archived, &missing, &incomplete].map(|segment| status.join(format!("{segment}.ready")).exists());
+    let pgbackrest = format!(
+        "[ $2 = repo-ls ] && mkdir failed-once && exit 49; echo 17-1/0000000100000000/{archived}-c348.gz"
+    );
+    let queued = || segments.each_ref().map(|segment| status.join(format!("{segment}.ready")).exists());
     assert_eq!(run_archive_command(data.path(), &pgbackrest, "pg_wal/000000020000000000000005"), Some(0));
-    assert_eq!(queued(), [false, false, false]);
+    assert_eq!(queued(), [false; 5]);
     assert_eq!(run_archive_command(data.path(), &pgbackrest, "pg_wal/00000002.history"), Some(0));
-    assert_eq!(queued(), [false, true, false]);
+    assert_eq!(queued(), [false, true, true, false, false]);
 }
 
 #[test]
