@@ -65,14 +65,15 @@ download() {
 
 upgrade_debian() {
     local node commands
-    make_primary node1
+    # Patroni 3.0 omits the name that `primary` reads.
+    [[ $(status .patroni_leader.name) == node1 ]] || hacluster switchover node1 --auto-approve
     start_writers "$TARGET $(timeouts)"
     commands=$(commands_of updates.md 'Upgrade Debian' 1)
     for node in node3 node2 nas node1; do
         eval "${commands//node3/$node}"
         lab off $node
         lab boot $node
-        eventually prints 0 streaming status ".members[] | select(.host == \"$node\").state"
+        eventually prints 0 number status ".members[] | select(.host == \"$node\").lag_bytes | type"
         hacluster node undrain $node
     done
     eval "$(commands_of updates.md 'Upgrade Debian' 2)"
