@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -IS
 """Managed by hacluster. Runs and releases an application's Docker container on this node.
 
 An application has two slots, blue and green. Each slot is a systemd unit that runs one container from its own copy

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/python3 -BS
 """Managed by hacluster. Guards, backs up, tests and restores one data store on this node.
 
 The state file has the key `paths` once this node is known to continue the store's history. A new disk lacks that key,

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -IS
 """Managed by hacluster. Loads the edge's routes and certificate into its proxy, and reads them back.
 
 The proxy reads only the copies in /run/hacluster-edge, which `prepare` makes from the files in /etc/hacluster/edge.

@@ -35,7 +35,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
     # A VIP that is added while a network manager has removed the node's address becomes the primary address,
     # and thus the source of the node's traffic. This check releases the VIP until the node's address is first again.
     vrrp_script database_address {
-        script "/bin/sh -c 'ip address show primary to 192.168.15.101 | grep -q . && exit 0; ip address show primary to 192.168.15.200/32 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.101 | grep -q .'"
+        script "/bin/sh -c 'ip address show primary to 192.168.15.101 | read -r line && exit 0; ip address show primary to 192.168.15.200/32 | grep inet | grep -qv /32 && exit 1; ip address show to 192.168.15.101 | grep -q .'"
         interval 3
         timeout 10
         rise 1
