@@ -125,7 +125,7 @@ const CODES: &[(&str, &str)] = &[
     ),
     (
         "HAC-E054",
-        "Synchronous replication cannot work as configured: an option is set without `synchronous = true`, or more standbys are required than there are eligible members.",
+        "Synchronous replication or fast failover cannot work as configured: an option lacks a setting that it requires, or there are too few eligible members.",
     ),
     ("HAC-W054", "Synchronous replication is on, but no member can be a synchronous standby."),
     ("HAC-E055", "A version is not supported, or a parameter is managed by hacluster or Patroni."),

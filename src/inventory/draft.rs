@@ -152,12 +152,24 @@ impl InventoryDraft {
         } else {
             format!("version = {}\n", self.postgres)
         };
+        let replication = if self.suits_fast_failover() {
+            "\n# A commit waits for the fastest standby, and a failover takes about five seconds.\n\
+             synchronous = true\nsynchronous_mode = \"quorum\"\nfast_failover = true\n"
+        } else {
+            ""
+        };
         format!(
             "{head}tuning = \"oltp\" # sized for each node: see `hacluster explain tuning`\n\
              watchdog = \"software\" # resets the primary's machine if Patroni hangs\n\
-             {major}\n# Example application. `hacluster status --dsn` prints its connection string.\n\
+             {major}{replication}\n# Example application. `hacluster status --dsn` prints its connection string.\n\
              [[postgres.user]]\nname = \"app\"\n\n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n"
         )
+    }
+
+    /// Returns whether quorum commit costs no availability. With one standby, its failure would delay commits. With
+    /// five votes, two nodes could no longer fail at once. Distributions before PostgreSQL 17 lack Patroni 4.
+    fn suits_fast_failover(&self) -> bool {
+        self.machines.len() >= 3 && self.all().count() < 5 && self.nas.is_none() && self.postgres >= 17
     }
 
     /// Renders the nodes so that the number of votes is odd, because an even number adds no fault
@@ -236,6 +248,7 @@ mod tests {
             let read = parse("cluster.toml", draft.text().as_bytes());
             let read = read.unwrap_or_else(|problems| panic!("{}\n{problems:?}", draft.text()));
             assert_eq!(read.votes().total(), votes, "{}", draft.text());
+            assert_eq!(read.postgres.fast_failover, nodes >= 3 && votes == 3, "{}", draft.text());
             assert!(read.warnings().is_empty(), "{:?}", read.warnings());
         }
     }

@@ -114,6 +114,7 @@ pub(crate) async fn take_snapshot(
     reading.effects.extend(warnings);
     reading.effects.extend(public_addresses::warnings(workspace, &reading.observed));
     reading.effects.extend(requirements::watchdog_warning(workspace, &reading.observed));
+    reading.effects.extend(requirements::replication_warning(workspace));
     run_preflight_checks(workspace, &mut reading, reached, sink).await;
     if reading.selected_changes().next().is_some() {
         let findings = Box::pin(outdated_checkout::examine(workspace, &reading.observed, &reached.ok)).await;

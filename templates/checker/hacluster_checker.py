@@ -12,7 +12,6 @@ Argument: the settings file.
 import os
 import pwd
 import select
-import socket
 import ssl
 import sys
 import threading
@@ -25,7 +24,7 @@ from http.client import OK, HTTPException
 from pathlib import Path
 from typing import Any
 
-from hacluster_clients import PATRONI_CA, request_json, request_patroni, verifying_tls
+from hacluster_clients import PATRONI_CA, notify_systemd, request_json, request_patroni, verifying_tls
 from hacluster_node import Json, execute, http_request, read_object
 
 PIPES = Path("/run/hacluster-checker")
@@ -107,6 +106,9 @@ class Database:
 
     def is_leader(self) -> bool:
         status = self.request("/primary") or (self.settings["has_regions"] and self.request("/standby-leader"))
+        # Patroni's response depends only on the lock. The pooled transactions that wait must not reach a standby.
+        if status and status.get("role") == "replica" and self.settings.get("has_fast_failover"):
+            return False
         if status and status.get("timeline", self.timeline) != self.timeline:
             self.timeline = status["timeline"]
             # keepalived adds this to a priority of 100, and the sum must lie between 1 and 254.
@@ -255,8 +257,9 @@ def serve(name: str, reader: str, check: Callable[[], bool]) -> None:
         pipe = os.open(PIPES / name, os.O_WRONLY)
         with supervised(name):
             has_passed = check()
+        # keepalived 2.2 starts a check while the previous one still runs, so several readers can be waiting.
         with suppress(BrokenPipeError):
-            os.write(pipe, b"pass\n" if has_passed else b"fail\n")
+            os.write(pipe, (b"pass\n" if has_passed else b"fail\n") * 8)
         # Until the reader has left, it would look like the next request.
         departure = select.poll()
         departure.register(pipe, select.POLLERR)
@@ -269,11 +272,6 @@ def repeat(task: Callable[[], float]) -> None:
         with supervised(task.__qualname__):
             pause = task()
         time.sleep(pause)
-
-
-def notify_systemd(message: bytes) -> None:
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
-        manager.sendto(message, os.environ["NOTIFY_SOCKET"].replace("@", "\0", 1))
 
 
 def main(settings: Json) -> str:

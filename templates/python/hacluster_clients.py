@@ -1,11 +1,13 @@
-"""The clients for Patroni, psql and etcd that the programs and agents on nodes share."""
+"""The clients for Patroni, psql, etcd and systemd that the programs and agents on nodes share."""
 
 from __future__ import annotations
 
 import binascii
 import json
+import os
+from collections import defaultdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from hacluster_node import Json, execute, http_request
 
@@ -16,6 +18,8 @@ PATRONI_DIRECTORY = Path("/etc/patroni")
 PATRONI_CA = "/etc/patroni/tls/ca.crt"
 # A whole path would make `validate` require that file on every node that has this module.
 LOCAL_PROGRAMS = "/usr/local/sbin"
+# Names the primary whose leader lock was released early, for as long as that lock could have lasted.
+FENCED_KEY = "fenced"
 
 
 def verifying_tls(ca: str) -> ssl.SSLContext:
@@ -66,6 +70,19 @@ def psql_command(psql: str | Path, port: int | str) -> list[str]:
     return [str(psql), "-XqAtw", "-v", "ON_ERROR_STOP=1", "-p", str(port)]
 
 
+class EtcdKey(NamedTuple):
+    """The defaults stand for a key that does not exist."""
+
+    value: str = ""
+    revision: int = 0
+    created: int = 0
+
+
+def voters_of(sync: Json) -> list[str]:
+    """Returns the synchronous standbys in the value of Patroni's key /sync."""
+    return [name for name in (sync.get("sync_standby") or "").split(",") if name]
+
+
 class PatroniKeys:
     """The cluster's keys in etcd, through the JSON gateway and with Patroni's login. Methods raise OSError."""
 
@@ -89,18 +106,31 @@ class PatroniKeys:
     def request(self, path: str, body: Json) -> Json:
         return dict(request_json("POST", self.url + path, self.timeout, self.tls, body, self.headers))
 
-    def get(self, name: str) -> tuple[str, int]:
-        """Returns a key's value and revision, which is 0 if the key does not exist."""
-        for row in self.request("/kv/range", {"key": to_base64(self.prefix + name)}).get("kvs", []):
-            return binascii.a2b_base64(row.get("value", "")).decode(), int(row["mod_revision"])
-        return "", 0
+    def get_all(self) -> dict[str, EtcdKey]:
+        keys: dict[str, EtcdKey] = defaultdict(EtcdKey)
+        bounds = {"key": to_base64(self.prefix), "range_end": to_base64(self.prefix[:-1] + "0")}
+        for row in self.request("/kv/range", bounds).get("kvs", []):
+            name, value = (binascii.a2b_base64(row.get(field, "")).decode() for field in ("key", "value"))
+            keys[name.removeprefix(self.prefix)] = EtcdKey(value, int(row["mod_revision"]), int(row["create_revision"]))
+        return keys
 
-    def replace(self, name: str, value: str, revision: int) -> bool:
-        """Writes a key, unless it has changed since `revision`."""
-        key = to_base64(self.prefix + name)
-        condition = {"key": key, "target": "MOD", "mod_revision": revision}
-        write = {"request_put": {"key": key, "value": to_base64(value)}}
-        return bool(self.request("/kv/txn", {"compare": [condition], "success": [write]}).get("succeeded"))
+    def grant_lease(self, seconds: int) -> str:
+        return str(self.request("/lease/grant", {"TTL": seconds})["ID"])
+
+    def put(self, name: str, value: str, lease: str = "0") -> Json:
+        """Returns an operation for `commit`, as `delete` does."""
+        return {"request_put": {"key": to_base64(self.prefix + name), "value": to_base64(value), "lease": lease}}
+
+    def delete(self, name: str) -> Json:
+        return {"request_delete_range": {"key": to_base64(self.prefix + name)}}
+
+    def commit(self, revisions: dict[str, int], *operations: Json) -> bool:
+        """Runs the operations as one transaction, unless a key no longer has the given revision."""
+        conditions = [
+            {"key": to_base64(self.prefix + name), "target": "MOD", "mod_revision": revision}
+            for name, revision in revisions.items()
+        ]
+        return bool(self.request("/kv/txn", {"compare": conditions, "success": operations}).get("succeeded"))
 
 
 def to_base64(text: str) -> str:
@@ -114,3 +144,10 @@ def etcdctl(url: str, *arguments: str) -> str:
     if result.returncode:
         raise RuntimeError(f"{' '.join(command)}: {result.stderr.strip()}")
     return result.stdout.strip()
+
+
+def notify_systemd(message: bytes) -> None:
+    import socket
+
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.sendto(message, os.environ["NOTIFY_SOCKET"].replace("@", "\0", 1))

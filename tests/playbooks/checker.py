@@ -44,6 +44,12 @@ class CheckerTest(unittest.TestCase):
         for has_regions in [True, False]:
             self.assertEqual(self.decisions("", "/standby-leader", has_regions=has_regions), [has_regions])
 
+    def test_with_fast_failover_the_vip_waits_for_the_promotion(self):
+        database = checker.Database({"has_fast_failover": True})
+        for role in ["replica", "primary"]:
+            database.request = {"/primary": {"role": role}}.get
+            self.assertEqual(database.is_leader(), role == "primary")
+
     def test_markers_hold_the_vip_until_they_expire(self):
         for name, valid, expired in [("upgrading", 86, 84), ("continuing-alone", 71, 69)]:
             for written, expected in [(valid, True), (expired, False)]:
@@ -133,6 +139,12 @@ class CheckerTest(unittest.TestCase):
             statuses.append(self.start_script().wait(30))
             time.sleep(0.2)
         self.assertEqual(statuses, [0, 1, 1, 0])
+
+    def test_concurrent_requests_share_one_check(self):
+        results = iter([True])
+        self.start_server(lambda: time.sleep(3) or next(results))
+        scripts = [self.start_script() for _ in range(4)]
+        self.assertEqual([script.wait(30) for script in scripts], [0] * 4)
 
     def test_a_request_has_no_result_from_a_hung_or_dead_checker_and_survives_its_restart(self):
         server, script = self.start_server(lambda: time.sleep(60)), self.start_script()

@@ -1,6 +1,7 @@
 //! Tests of Patroni's configuration, both on each host and in etcd.
 
 mod dcs;
+mod fast_failover;
 mod hand_back;
 mod may_lead;
 mod switchover;

@@ -55,6 +55,11 @@ impl<'w> DrillScenario<'w> {
         }
         let worst = losses::max_downtime_seconds(&workspace.inventory);
         let stagger = if fault == Fault::IsolateSequentially { STAGGER_SECONDS } else { 0 };
+        let identity = observed.facts.get(&leader.name).map(|facts| &facts.identity);
+        // A container can reboot before it counts as failed.
+        let is_silenced = fault == Fault::IsolateLeader
+            || (fault == Fault::KillLeader && identity.is_some_and(|identity| !identity.container));
+        let fast = losses::fast_failover_seconds(&workspace.inventory).filter(|_| is_silenced);
         let max_downtime = match fault {
             Fault::PauseEtcd
             | Fault::WipeStandby
@@ -65,10 +70,11 @@ impl<'w> DrillScenario<'w> {
             // Allow twice the downtime for a full disk, because PostgreSQL keeps running until it needs a
             // new WAL segment.
             Fault::FillDisk => Some(2 * worst),
-            _ => stays_writable(&workspace.inventory, leader, &targets).then_some(worst),
+            _ => stays_writable(&workspace.inventory, leader, &targets)
+                .then_some(fast.map_or(worst, |(_, longest)| longest)),
         };
         let has_watchdog = workspace.inventory.postgres.watchdog != Watchdog::Off
-            && observed.facts.get(&leader.name).is_some_and(|facts| facts.identity.watchdog);
+            && identity.is_some_and(|identity| identity.watchdog);
         Ok(Self {
             workspace,
             fault,

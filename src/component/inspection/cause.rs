@@ -26,6 +26,10 @@ impl Cause {
         Self { name, summary: summary.into(), is_planned: true }
     }
 
+    fn partition(node: &str) -> Self {
+        Self::fault("partition", format!("{node} was cut off from the other nodes"))
+    }
+
     /// Returns the cause of an event that is an incident even without downtime.
     pub(super) fn of_fault(timeline: &Timeline, event: &NodeEvent) -> Option<Self> {
         if event.kind != EventKind::Crash {
@@ -91,7 +95,11 @@ impl Interruption<'_> {
 
     fn first_cause(&self) -> Cause {
         let refusal = || self.find(EventKind::ClientsRefused, self.end).and_then(Cause::of_event);
-        let cause = self.node_fault().or_else(|| self.operation()).or_else(|| self.lost_contact());
+        let cause = self
+            .node_fault()
+            .or_else(|| self.operation())
+            .or_else(|| self.fence())
+            .or_else(|| self.lost_contact());
         cause.or_else(|| self.stop()).or_else(refusal).unwrap_or_else(|| match self.primary {
             Some(node) if !self.timeline.is_reachable(node) => Cause::fault(
                 "unknown",
@@ -165,6 +173,17 @@ impl Interruption<'_> {
         }
     }
 
+    /// Recognizes a partition that ended before the primary missed etcd. Its journal must rule out a power loss.
+    fn fence(&self) -> Option<Cause> {
+        let Self { timeline, start, .. } = *self;
+        let node =
+            self.primary.filter(|node| timeline.is_reachable(node) && timeline.has_journal(node, start))?;
+        let mut events = timeline.between(start - 1.0, self.end + 1.0);
+        events
+            .any(|event| event.kind == EventKind::Fenced && event.subject == node)
+            .then(|| Cause::partition(node))
+    }
+
     fn lost_contact(&self) -> Option<Cause> {
         let Some(demotion) = self.find(EventKind::DcsLost, self.end) else {
             let node = self.timeline.node_in_state(WatcherState::Blocked, self.start)?;
@@ -184,7 +203,7 @@ impl Interruption<'_> {
             == Some(node.as_str())
             || self.find(EventKind::EtcdLeaderLost, *time).is_some();
         Some(if is_cut_off {
-            Cause::fault("partition", format!("{node} was cut off from the other nodes"))
+            Cause::partition(node)
         } else {
             Cause::fault("lock_lost", format!("{node} could not renew its leader lock"))
         })

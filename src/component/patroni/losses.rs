@@ -5,6 +5,7 @@ use serde_json::json;
 
 use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::component::etcd::checks::is_pair;
+use crate::inventory::product::postgres::SynchronousMode;
 use crate::inventory::{Host, Inventory, Loss};
 use crate::report::faults::{LossOutcome, QuorumLosses};
 
@@ -30,6 +31,19 @@ pub(crate) fn max_downtime_seconds(inventory: &Inventory) -> u32 {
     ttl(inventory) + ETCD_ELECTION_SECONDS + excess.saturating_mul(3).div_ceil(1000)
 }
 
+/// Returns the usual and the longest write downtime in seconds if the primary's machine stops responding, provided
+/// that fast failover is on.
+pub(crate) fn fast_failover_seconds(inventory: &Inventory) -> Option<(u32, u32)> {
+    let timeout = inventory.postgres.fast_failover_timeout?.0;
+    // The standbys cannot vote until etcd has a leader again.
+    let election = inventory.etcd.election_timeout.unwrap_or_default().0.div_ceil(500);
+    Some((timeout + 2, timeout.max(election) + 7))
+}
+
+fn has_quorum_commit(inventory: &Inventory) -> bool {
+    inventory.postgres.synchronous_mode == SynchronousMode::Quorum
+}
+
 fn runs_postgres(host: &Host) -> bool {
     host.has("patroni")
 }
@@ -52,7 +66,11 @@ fn synchronous_restriction(
     if postgres.synchronous_mode_strict && members_left < 2 {
         Some("no writes: strict mode blocks commits without a standby")
     } else if postgres.synchronous && lost_candidates > postgres.synchronous_node_count as usize {
-        Some("writes continue unless the primary and its synchronous standbys are lost")
+        Some(if has_quorum_commit(inventory) {
+            "writes continue unless the primary is among the lost nodes"
+        } else {
+            "writes continue unless the primary and its synchronous standbys are lost"
+        })
     } else {
         None
     }
@@ -138,8 +156,17 @@ pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Loss
 
 /// Describes the effect of losing a replica.
 fn replica_loss(inventory: &Inventory) -> &'static str {
+    let eligible = inventory.hosts().iter().filter(|host| can_be_primary(inventory, host)).count();
+    let has_spare =
+        has_quorum_commit(inventory) && eligible > inventory.postgres.synchronous_node_count as usize + 1;
     match (inventory.postgres.synchronous, inventory.postgres.synchronous_mode_strict) {
         (false, _) => "Losing a replica does not stop writes.",
+        (true, false) if has_spare => {
+            "Losing one standby does not delay commits.\nWithout any standby, commits exist only on the primary."
+        }
+        (true, true) if has_spare => {
+            "Losing one standby does not delay commits.\nWithout any standby, strict mode blocks commits."
+        }
         (true, false) => {
             "Losing a synchronous standby can delay commits\nuntil Patroni replaces it. Without any standby, commits exist only on the primary."
         }
@@ -147,6 +174,28 @@ fn replica_loss(inventory: &Inventory) -> &'static str {
             "Losing a synchronous standby can delay commits\nuntil Patroni replaces it. Without any standby, strict mode blocks commits."
         }
     }
+}
+
+/// Describes the downtime after losing the primary, as text and as JSON.
+fn primary_loss(inventory: &Inventory) -> (String, serde_json::Value) {
+    let postgres = &inventory.postgres;
+    let loop_wait = postgres.loop_wait.map_or(postgres.preset.timing().loop_wait, |seconds| seconds.0);
+    let (ttl, worst) = (ttl(inventory), max_downtime_seconds(inventory));
+    let (soonest, latest) = (ttl.saturating_sub(loop_wait), ttl + PROMOTION_SECONDS);
+    let mut seconds = json!({ "soonest": soonest, "latest": latest, "worst": worst });
+    let mut subject = "Losing the primary".to_owned();
+    if let Some((usual, longest)) = fast_failover_seconds(inventory) {
+        seconds["fast_failover"] = json!({ "usual": usual, "worst": longest });
+        subject = format!(
+            "Losing the primary's power or network stops writes for about {usual} s, and at most {longest} s (fast failover).\n\
+             A primary that hangs"
+        );
+    }
+    let text = format!(
+        "{subject} stops writes for {soonest} to {latest} s, or up to {worst} s if the etcd leader\n\
+         fails with it (Patroni ttl {ttl}, loop_wait {loop_wait})."
+    );
+    (text, seconds)
 }
 
 fn pair_losses(inventory: &Inventory) -> QuorumLosses {
@@ -177,10 +226,7 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<QuorumLosses> {
         restriction.unwrap_or(availability(inventory, has_primary, members > 0))
     };
     let replica = replica_loss(inventory);
-    let postgres = &inventory.postgres;
-    let loop_wait = postgres.loop_wait.map_or(postgres.preset.timing().loop_wait, |seconds| seconds.0);
-    let (ttl, worst) = (ttl(inventory), max_downtime_seconds(inventory));
-    let (soonest, latest) = (ttl.saturating_sub(loop_wait), ttl + PROMOTION_SECONDS);
+    let (primary, seconds) = primary_loss(inventory);
     let sequential_losses = if inventory.etcd.last_man_standing {
         format!(
             "\nSuccessive failures tolerated, at least two minutes apart: {}.",
@@ -192,11 +238,8 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<QuorumLosses> {
     let candidates_left = |loss| worst_case(&hosts, loss, |host| can_be_primary(inventory, host)).1;
     Some(QuorumLosses {
         candidates: votes.partial_losses().into_iter().map(candidates_left).collect(),
-        timing_text: format!(
-            "Losing the primary stops writes for {soonest} to {latest} s, or up to {worst} s if the etcd leader\n\
-             fails with it (Patroni ttl {ttl}, loop_wait {loop_wait}). {replica}{sequential_losses}",
-        ),
-        seconds: json!({ "soonest": soonest, "latest": latest, "worst": worst }),
+        timing_text: format!("{primary} {replica}{sequential_losses}"),
+        seconds,
         ..QuorumLosses::new("postgres", "PostgreSQL", votes, outcome)
     })
 }

@@ -34,4 +34,5 @@ pub(crate) mod rollback;
 pub(crate) mod condition;
 pub(crate) mod member_log;
 pub(crate) mod status;
+mod fast_failover;
 mod synchronous;

@@ -5,6 +5,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::condition::{condition, is_down};
+use super::fast_failover;
 use super::synchronous::SynchronousSettings;
 use crate::facts::Health;
 use crate::facts::services::patroni::{PatroniRow, PatroniView};
@@ -81,6 +82,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         section.pending_actions.push(format!("PostgreSQL has a pending restart on {}", pending.join(", ")));
     }
     section.values = [("patroni_leader", json!(leader)), ("pending_restart", json!(pending))].into();
+    fast_failover::add_status(cluster, &mut section);
     if cluster.hosts_with_role("patroni").next().is_some() {
         section.findings = condition(cluster);
         section.outages.extend(is_down(cluster).then_some("postgres"));

@@ -8,7 +8,7 @@ use crate::facts::services::patroni::{PatroniRow, PatroniView};
 /// The synchronous replication settings in Patroni's dynamic configuration.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SynchronousSettings {
-    is_quorum: bool,
+    pub(super) is_quorum: bool,
     pub(super) is_strict: bool,
     node_count: u64,
 }

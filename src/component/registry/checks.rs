@@ -169,6 +169,8 @@ const RULES: &[Rule] = &[
     patroni::synchronous::standby_count,
     patroni::synchronous::unused_nosync,
     patroni::synchronous::local_commits,
+    patroni::fast_failover::layout,
+    patroni::fast_failover::timeout,
     patroni::candidates::low_lag_limit,
     postgres::parameters::managed,
     postgres::parameters::unknown_names,

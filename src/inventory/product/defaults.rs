@@ -18,6 +18,7 @@ pub(crate) const DERIVED_DEFAULTS: &[(&str, &str)] = &[
     ("postgres.ttl", "postgres.preset"),
     ("postgres.loop_wait", "postgres.preset"),
     ("postgres.retry_timeout", "postgres.preset"),
+    ("postgres.fast_failover_timeout", "postgres.fast_failover"),
     ("etcd.heartbeat_interval", "postgres.preset"),
     ("etcd.election_timeout", "postgres.preset"),
     ("etcd.enabled", "postgres.enabled"),
@@ -54,11 +55,16 @@ pub(crate) fn admit_containers(tables: &mut BuiltIn, declared: &BTreeMap<&str, J
 
 fn resolve_database(tables: &mut BuiltIn, spans: &Spans) {
     let near = tables.near();
+    let has_sites =
+        tables.lans().nth(1).is_some() || tables.node.windows(2).any(|pair| pair[0].site != pair[1].site);
     let (postgres, etcd) = (&mut tables.postgres, &mut tables.etcd);
     let timing = postgres.preset.timing();
     postgres.ttl.get_or_insert(Seconds(timing.ttl));
     postgres.loop_wait.get_or_insert(Seconds(timing.loop_wait));
     postgres.retry_timeout.get_or_insert(Seconds(timing.retry_timeout));
+    if postgres.fast_failover {
+        postgres.fast_failover_timeout.get_or_insert(Seconds(if has_sites { 10 } else { 3 }));
+    }
     etcd.heartbeat_interval.get_or_insert(Milliseconds(timing.heartbeat_interval));
     etcd.election_timeout.get_or_insert(Milliseconds(timing.election_timeout));
     if !spans.contains_key("etcd.enabled") {

@@ -216,6 +216,17 @@ pub(crate) fn watchdog_warning(cluster: &Cluster, observed: &ObservedState) -> O
     })
 }
 
+/// Warns of asynchronous replication where `init` would not choose it, unless the inventory has chosen a mode.
+pub(crate) fn replication_warning(cluster: &Cluster) -> Option<String> {
+    let inventory = &cluster.inventory;
+    let is_suited = cluster.names_with_role("patroni").len() >= 3
+        && inventory.votes().total() == 3
+        && !inventory.truenas.enabled.on();
+    let text =
+        "a failover can lose the last commits: set synchronous = true in [postgres], or false to accept that";
+    (is_suited && !inventory.is_written("postgres.synchronous")).then(|| text.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -20,6 +20,7 @@ mod boot_order;
 mod s3_faults;
 mod disruption_budget;
 mod second_year;
+mod fast_failover;
 mod secret_canary;
 mod public_address;
 mod public_certificate;
@@ -257,6 +258,7 @@ const OTHERS: &[&[Drill]] = &[
     power::DRILLS,
     promotion_hook::DRILLS,
     second_year::DRILLS,
+    fast_failover::DRILLS,
     prune::DRILLS,
     public_certificate::DRILLS,
     quorum_lost::DRILLS,

@@ -21,6 +21,7 @@ PATRONI = {
     "not_running": r"WARNING: Postgresql is not running",
     "switchover": r"INFO: (?:switchover|manual failover): demoting myself",
     "dcs_lost": r"INFO: demot\w+ self because (?:DCS is not accessible|failed to update leader lock)",
+    "promotion_declined": r"^leaving the promotion to another member",
     "rewind": r"INFO: running pg_rewind from [\w.-]+$",
     "cloned": r"INFO: replica has been created",
 }
@@ -41,7 +42,12 @@ KERNEL = {
     # The empty floppy and CD drives of virtual machines report errors too.
     "io_error": r"I/O error, dev (?!fd\d|sr\d)(\w+)",
 }
+FENCE = {
+    "fenced": r"^released the leader lock of ([\w.-]+)",
+    "not_fenced": r"^not releasing the leader lock of ([\w.-]+)",
+}
 SOURCES = [
+    (["_SYSTEMD_UNIT=patroni-fence.service"], FENCE),
     (["_SYSTEMD_UNIT=patroni.service"], PATRONI),
     (["_COMM=etcd"], ETCD),
     (["_PID=1"], SYSTEMD),

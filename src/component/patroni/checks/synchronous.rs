@@ -14,7 +14,7 @@ fn is_enabled(inventory: &Inventory) -> bool {
 }
 
 /// Returns how many members can be synchronous standbys, whichever member is the primary.
-fn eligible_standbys(hosts: &[Host]) -> usize {
+pub(super) fn eligible_standbys(hosts: &[Host]) -> usize {
     let eligible = || hosts.iter().filter(|host| host.has("patroni") && !host.nosync);
     eligible().count() - usize::from(eligible().any(|host| host.failover_priority > 0))
 }
@@ -95,8 +95,12 @@ pub(crate) fn local_commits(inventory: &Inventory) -> Vec<Problem> {
         let message = format!(
             "`synchronous_commit` is {value}, so commits do not wait for a standby despite `postgres.synchronous`"
         );
-        let problem =
-            inventory.problem("HAC-W113", "postgres.parameters.synchronous_commit", message).warning();
+        let path = "postgres.parameters.synchronous_commit";
+        let problem = if inventory.postgres.fast_failover {
+            inventory.problem("HAC-E054", path, format!("{message}, which makes `fast_failover` unsafe"))
+        } else {
+            inventory.problem("HAC-W113", path, message).warning()
+        };
         problem.help("remove this line, and set the parameter only in sessions that may lose commits")
     };
     value.filter(|value| is_enabled(inventory) && is_local(value)).map(problem).into_iter().collect()

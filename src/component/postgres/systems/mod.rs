@@ -60,7 +60,9 @@ impl<'a> SystemCompatibility<'a> {
                     "quorum mode requires Patroni 4.0, and the version on {} is older",
                     hosts.join(", ")
                 );
-                let help = "remove this line, or first upgrade Patroni with packages = \"pgdg\"";
+                let also = if self.inventory.postgres.fast_failover { " and `fast_failover`" } else { "" };
+                let help =
+                    format!("remove this line{also}, or first upgrade Patroni with packages = \"pgdg\"");
                 self.problem("postgres.synchronous_mode", message).help(help)
             },
         )

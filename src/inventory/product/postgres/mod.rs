@@ -78,6 +78,11 @@ table! {
         synchronous_mode_strict: bool = false;
         /// with `synchronous`: number of standbys that must confirm a commit
         synchronous_node_count: u32 = 1;
+        /// replace an unreachable primary in about five seconds instead of waiting for `ttl`; requires quorum commit
+        fast_failover: bool = false;
+        /// with `fast_failover`: time without a response after which the primary counts as failed; 3 s, or 10 s
+        /// across sites
+        fast_failover_timeout: Option<Seconds>;
         /// maximum replication lag in bytes at which a replica can be promoted
         maximum_lag_on_failover: Bytes = Bytes(33_554_432);
         /// maximum number of connections; the same on every member

@@ -30,9 +30,7 @@ pub fn check(stage: &mut Stage, model: &Model) -> Result<String> {
     check_status(stage, model)?;
     check_plan_and_drift(stage, model)?;
     check_no_false_resolution(stage, model)?;
-    // The NAS hands the primary's role back by itself.
-    let cluster = stage.cluster()?;
-    wait_for("a primary", seconds(60), seconds(1), || cluster.leader(&primary))
+    Ok(primary)
 }
 
 /// Waits until the members on all running hosts are healthy, and returns the primary.

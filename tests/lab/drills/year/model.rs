@@ -196,7 +196,10 @@ impl Model {
                 let name = (*self.features.keys().collect::<Vec<_>>().choose(&mut self.random)?).clone();
                 self.toggle(name)
             }
-            Kind::Switchover => Step::Switchover(replica),
+            // With quorum commit, the NAS cannot be the primary.
+            Kind::Switchover => {
+                Step::Switchover([replica].into_iter().chain(replicas).find(|host| *host != "nas")?)
+            }
             Kind::Release => {
                 let others: Vec<_> = TAGS.into_iter().filter(|tag| *tag != self.tag).collect();
                 Step::Release(others.choose(&mut self.random)?)

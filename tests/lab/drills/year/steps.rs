@@ -10,7 +10,6 @@ use super::notifications;
 use crate::command::{Result, ensure, signal, wait_for};
 use crate::drills::apps::releases::change_tag;
 use crate::drills::patch::fixture::publish_updates;
-use crate::drills::power::LOSS_WINDOW_SECS;
 use crate::drills::rolling::{newest_journal, started_steps};
 use crate::inserter::{Inserter, unix_time};
 use crate::lab::seconds;
@@ -42,16 +41,10 @@ pub fn perform(stage: &mut Stage, model: &mut Model, step: &Step, primary: &str)
     wait_for_members(stage, model)?;
     inserter.wait_acks(unix_time(), 5, seconds(60))?;
     let log = inserter.finish()?;
-    // Replication is asynchronous, so a primary that fails can take its last commits with it.
     let (lost, oldest) = log.lost(started_at);
-    let is_within_bound = lost == 0 || has_failed_over && oldest < LOSS_WINDOW_SECS && lost <= 20;
-    ensure!(is_within_bound, "{lost} acknowledged rows are lost, one from {oldest:.1} s before the step");
+    ensure!(lost == 0, "{lost} acknowledged rows are lost, one from {oldest:.1} s before the step");
     let (before, now) = (model.rows, count_rows(stage)?);
-    ensure!(
-        now >= before + (log.acked() - lost) as u64,
-        "{now} rows, after {before} and {} more",
-        log.acked()
-    );
+    ensure!(now >= before + log.acked() as u64, "{now} rows, after {before} and {} more", log.acked());
     model.rows = now;
     Ok(())
 }
