@@ -99,6 +99,7 @@ async fn run_drill(
     };
     let outcome = entry.finish(outcome)?;
     let timeline = DrillTimeline::from_lines(&listener.lines(), listener.elapsed_seconds());
+    let postgres = &workspace.inventory.postgres;
     Ok(DrillReport {
         cluster: workspace.name().to_owned(),
         fault: fault.name(),
@@ -109,7 +110,8 @@ async fn run_drill(
         timeline,
         rows: surviving_rows(ui, workspace).await?,
         expected_downtime: scenario.max_downtime,
-        is_synchronous: workspace.inventory.postgres.synchronous,
+        is_synchronous: postgres.synchronous,
+        max_fenced_seconds: postgres.ttl.filter(|_| postgres.fast_failover).map(|ttl| ttl.0),
         alert: alert::wait_for_alert(ui, workspace, &scenario, &listener, outcome.injected_at).await?,
     })
 }

@@ -82,6 +82,8 @@ pub struct DrillReport {
     pub expected_downtime: Option<u32>,
     /// Whether replication is synchronous, so that every acknowledged row is on two members.
     pub is_synchronous: bool,
+    /// With fast failover, the seconds for which a fenced primary may keep running beside its successor.
+    pub max_fenced_seconds: Option<u32>,
     pub check: Option<DrillCheck>,
     /// The alert, if the cluster is monitored and the fault must cause one.
     pub alert: Option<DrillAlert>,
@@ -116,7 +118,8 @@ impl DrillReport {
         self.has_recovered
             && self.downtime().is_some_and(is_within_limit)
             && !(self.is_synchronous && self.lost_rows() > 0)
-            && self.timeline.split_brain_seconds() < MAX_SPLIT_BRAIN_SECONDS
+            && self.timeline.split_brain_seconds()
+                < self.max_fenced_seconds.map_or(MAX_SPLIT_BRAIN_SECONDS, f64::from)
             && self.check.as_ref().is_none_or(|proof| proof.has_passed)
             && !matches!(self.alert, Some(DrillAlert::Missing { .. }))
     }
@@ -163,8 +166,15 @@ impl DrillReport {
         let rows =
             format!("{} acknowledged, lost: {lost}.", pluralize(self.timeline.acknowledged_count(), "row"));
         let split_brain_seconds = self.timeline.split_brain_seconds();
-        let split_brain = (split_brain_seconds >= 0.1)
-            .then(|| format!("Split brain: two servers acted as primary for {split_brain_seconds:.1} s."));
+        let split_brain = (split_brain_seconds >= 0.1).then(|| {
+            if self.max_fenced_seconds.is_some() && self.lost_rows() == 0 {
+                format!(
+                    "The former primary kept running for {split_brain_seconds:.1} s, but could not commit."
+                )
+            } else {
+                format!("Split brain: two servers acted as primary for {split_brain_seconds:.1} s.")
+            }
+        });
         let unhealthy =
             static_message!("Not all members have recovered. Run `{HACLUSTER} status` for details.");
         let proof = self.check.iter().map(|proof| proof.message.clone());
@@ -212,6 +222,7 @@ mod tests {
             rows: (0..400).filter(|number| *number != 90).collect(),
             expected_downtime: expected,
             is_synchronous: synchronous,
+            max_fenced_seconds: None,
             check: None,
             alert: None,
         }
