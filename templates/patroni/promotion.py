@@ -21,7 +21,6 @@ import time
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
 
 from hacluster_clients import (
     FENCED_KEY,
@@ -146,7 +145,7 @@ def confirm_fence(config: Json, keys: dict[str, EtcdKey]) -> None:
     address, port = config["postgresql"]["connect_address"].split(":")
     for voter in set(voters_of(sync)) - {config["name"]}:
         try:
-            server = urlsplit(json.loads(keys[f"members/{voter}"].value)["conn_url"]).netloc
+            server = json.loads(keys[f"members/{voter}"].value)["conn_url"].split("/")[2]
             is_ahead = wal_position(config, server, address) > wal_position(config, f"/var/run/postgresql:{port}")
         except Exception as error:
             raise Failure(f"the WAL position of {voter} is unknown: {error}") from None

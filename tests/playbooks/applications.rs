@@ -107,7 +107,11 @@ fn a_local_database_is_reached_through_the_own_node() {
     assert_eq!(pooled["services"][0]["addresses"], json!(["192.168.15.101"]));
     let direct = release_with_read_pools("pool = false\nlocal_database = true");
     assert_eq!(endpoint(&direct["env"]["DATABASE_URL"]), "192.168.15.101:5000/web");
-    assert!(codes(DOCKER, "database = 'web'\npool = true\nlocal_database = true").contains(&"HAC-E098"));
+    // Only a direct connection needs HAProxy.
+    for pool in [true, false] {
+        let found = codes(DOCKER, &format!("database = 'web'\npool = {pool}\nlocal_database = true"));
+        assert_eq!(found.contains(&"HAC-E098"), !pool);
+    }
 }
 
 #[test]
