@@ -135,7 +135,7 @@ class Database:
                 break
             if is_recent and self.is_leader():
                 return True
-            time.sleep(0.03 if is_recent or is_marked("switchover", 10) else 0.2)
+            time.sleep(0.03 if is_recent or is_marked("switchover", 10) else 0.1)
         # A settled replica queries Patroni only at every fifth check, in case the callback missed a promotion.
         self.checks += 1
         if role == "replica" and self.checks % 5 != 1:

@@ -28,8 +28,9 @@ def start_oauth2_proxy():
     command = ["env", *map("=".join, variables.items()), OAUTH2_PROXY]
     subprocess.Popen([*proxy.ENDS_WITH_PARENT, *command], stdout=sys.stderr)
     for _ in proxy.edge.attempts(30, 0.1):
-        healthy = proxy.edge.healthy_upstreams(proxy.edge.read_settings())["app-sso"]
-        if healthy and proxy.edge.is_serving(route, healthy[0]):
+        # HAProxy reports a server as up until its first check, so the server itself is queried first.
+        is_serving = proxy.edge.is_serving(route, route["upstreams"][0])
+        if is_serving and proxy.edge.healthy_upstreams(proxy.edge.read_settings())["app-sso"]:
             return
     sys.exit("oauth2-proxy did not become healthy")
 
