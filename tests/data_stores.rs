@@ -151,3 +151,23 @@ fn a_wrong_declaration_is_reported_at_its_table() {
         assert!(output.code == 1 && is_expected, "{keys}\n{}", output.err);
     }
 }
+
+#[test]
+fn a_writable_mount_without_a_backup_is_listed() {
+    let unprotected =
+        |project: &TestProject| project.run(&["explain", "data"]).out.lines().last().unwrap().to_owned();
+    let apps = [("a", "/usr/local/shop"), ("b", "/etc/shop:ro"), ("c", "/etc/localtime")];
+    let apps = apps.map(|(name, path)| app(name, path)).concat();
+    let project = with_docker(&format!("{apps}{}[data_backup]\n", compose("/srv/wiki")));
+    let file =
+        "services: { web: { image: 'web:1', volumes: ['/etc/letsencrypt:/tls', '/run/docker.sock:/s'] } }";
+    fs::write(project.path().join("templates/wiki.yaml"), file).unwrap();
+    assert_eq!(
+        unprotected(&project),
+        "Without a backup: app-a_mounts, compose-wiki_mounts, postgres, timescaledb."
+    );
+
+    let servers = r#"servers = ["node1", "node2", "node3"]"#;
+    let nomad = format!("{}[data_backup]\n[consul]\n{servers}\n[nomad]\n{servers}\n", app("a", "uploads"));
+    assert!(unprotected(&with_docker(&nomad)).contains("app-a_volumes"));
+}

@@ -13,6 +13,7 @@ mod collectors;
 mod comments;
 mod consul_nomad;
 mod dashboards;
+mod data;
 mod databases;
 mod declarations;
 mod dns;

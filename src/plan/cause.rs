@@ -28,7 +28,7 @@ pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeC
         _ => {}
     }
     // An orphaned resource is never drift, because only a configuration change can orphan a resource.
-    if matches!(assessment.kind, Kind::Gone(_)) || is_renewal(assessment) {
+    if matches!(assessment.kind, Kind::Gone(_)) || routine_reason(assessment).is_some() {
         return ChangeCause::Pending;
     }
     // Some resource kinds only detect objects that no configuration can declare, so their changes are always
@@ -56,9 +56,8 @@ pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeC
     }
 }
 
-/// Returns whether the only change is that a certificate is due for renewal, which needs no edit on the host.
-pub(super) fn is_renewal(assessment: &Assessment) -> bool {
-    matches!((&assessment.kind, &assessment.change), (Kind::Certificate(_), Change::Update(fields)) if fields.iter().all(|field| field.name == "valid"))
+pub(super) fn routine_reason(assessment: &Assessment) -> Option<&'static str> {
+    assessment.kind.manage().routine_reason(&assessment.change)
 }
 
 /// Returns whether `other` differs from the last applied fields, or has a sensitive field (such as a content
@@ -100,8 +99,10 @@ pub fn change_reason(
     if let Kind::Gone(orphan) = &assessment.kind {
         return orphan.reason.clone();
     }
+    if let Some(reason) = routine_reason(assessment) {
+        return reason.to_owned();
+    }
     match (change_cause(assessment, ledger), ledger) {
-        _ if is_renewal(assessment) => "because it is due for renewal".to_owned(),
         (ChangeCause::Drift, _) | (ChangeCause::Both, None) => "drift: changed outside hacluster".to_owned(),
         (ChangeCause::Unknown, _) | (ChangeCause::Pending, None) => FIRST_APPLY_REASON.to_owned(),
         (ChangeCause::Pending, Some(ledger)) if !ledger.resources.contains_key(&*assessment.id) => {

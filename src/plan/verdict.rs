@@ -23,7 +23,7 @@ pub fn drift_verdict(assessment: &Assessment, ledger: Option<&Ledger>) -> DriftV
         // A resource that only waits for another planned change is not reported, because that change is
         // reported itself.
         Change::Late(_) => return DriftVerdict::InSync,
-        _ if super::cause::is_renewal(assessment) => return DriftVerdict::Pending,
+        _ if super::cause::routine_reason(assessment).is_some() => return DriftVerdict::Pending,
         _ if assessment.lacks_secrets => return verdict_without_secrets(assessment, ledger),
         _ => {}
     }

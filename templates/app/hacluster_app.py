@@ -10,6 +10,7 @@ application's HAProxy sends new connections to the slot that became healthy last
 
 import contextlib
 import csv
+import fcntl
 import json
 import os
 import subprocess
@@ -47,6 +48,7 @@ from hacluster_node import (
 )
 
 RUNTIME = Path("/run/hacluster-apps")
+DATA_LOCKS = Path("/run/hacluster-data")
 # The loopback address on which each slot publishes its container's port.
 SLOTS = {"blue": "127.0.0.2", "green": "127.0.0.3"}
 # A worker has no health check, so it counts as healthy after it has run for this long.
@@ -138,6 +140,27 @@ class App:
 
             wait_until(is_up, settings["start_timeout"])
 
+    def stores(self) -> list[str]:
+        """Returns the data stores that guard the application's containers."""
+        guards = Path(f"/etc/systemd/system/{self.unit('')}.d").glob("hacluster-data-*.conf")
+        return sorted(guard.stem.removeprefix("hacluster-data-") for guard in guards)
+
+    def require_data(self) -> None:
+        """Fails if a volume has lost data that a backup has. New files would hide that loss."""
+        for store in self.stores():
+            if (result := capture("/usr/local/sbin/hacluster-data", "guard", store)).returncode:
+                raise Failure(result.stdout.strip())
+
+    @contextlib.contextmanager
+    def writing_data(self) -> Iterator[None]:
+        """Guards a one-off container, and delays the backups that stop the application until it has ended."""
+        with contextlib.ExitStack() as locks:
+            for store in self.stores():
+                DATA_LOCKS.mkdir(exist_ok=True)
+                fcntl.flock(locks.enter_context((DATA_LOCKS / f"{store}.writers.lock").open("w")), fcntl.LOCK_SH)
+            self.require_data()
+            yield
+
     def new_directories(self, settings: Settings) -> dict[str, Path]:
         """Returns the directories of the node that the current release does not mount and that hold nothing yet."""
         mounted = (self.current() or {}).get("volumes", {})
@@ -223,9 +246,10 @@ class App:
         # The release fills a directory that replaces an anonymous volume, so it must still be empty then.
         pending = self.replaced_volumes(settings)
         settings["volumes"] = {to: source for to, source in settings["volumes"].items() if to not in pending}
-        self.create_volume_directories(settings)
         settings["env"] |= settings["migration_env"]
-        status = run_to_completion(self.container("migrate"), settings, settings["migrate"], int(seconds))
+        with self.writing_data():
+            self.create_volume_directories(settings)
+            status = run_to_completion(self.container("migrate"), settings, settings["migrate"], int(seconds))
         if status:
             self.history.add_release(self.history.releases(), image, is_ok=False)
             raise Failure(f"the migration of {self.name} exited with status {status}, so nothing was released")
@@ -274,6 +298,7 @@ class App:
         self.history.add_image(settings["image"])
         if self.current() != settings:
             refuse_unmapped_volumes(self.name, settings)
+            self.require_data()
             if not self.current():
                 self.wait_for_services(settings)
             try:
@@ -362,8 +387,9 @@ class App:
                 return
         container = self.container(f"job-{name}")
         capture("docker", "rm", "--force", "--volumes", container)
-        if status := run_to_completion(container, settings, job["command"], job["timeout"]):
-            raise Failure(f"the job {name} exited with status {status}")
+        with self.writing_data():
+            if status := run_to_completion(container, settings, job["command"], job["timeout"]):
+                raise Failure(f"the job {name} exited with status {status}")
 
     # The commands of `hacluster app`, `hacluster exec` and `hacluster status`.
 
@@ -375,11 +401,13 @@ class App:
 
     def run(self, streams: str, *command: str) -> None:
         container, settings = self.container(f"run-{os.getpid()}"), self.settings(self.released_slot())
+        self.require_data()
         os.execvp("docker", docker_run(container, settings, [streams], list(command)))
 
     def restart(self) -> None:
         settings = self.settings(self.released_slot())
         refuse_unmapped_volumes(self.name, settings)
+        self.require_data()
         self.replace(settings)
 
     def releases(self) -> None:

@@ -40,8 +40,9 @@ COMMON_NAME = "hacluster compose"
 HANDOVER_SECONDS = 60
 HEALTH_SECONDS = 240
 ARCHIVE_NAME = r"\d{8}T\d{6}Z_[a-z0-9-]+\.tar\.gz"
-# Mounts below these directories are not a project's data.
-SYSTEM_DIRECTORIES = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/log", "/var/run"]
+# Mounts of these paths hold no data of a project.
+SYSTEM_PATHS = ["/dev", "/proc", "/run", "/sys", "/tmp", "/var/run", "/var/lib/docker", "/lib/modules"]
+SYSTEM_PATHS += ["/etc/localtime", "/etc/timezone", "/etc/hosts", "/etc/resolv.conf", "/etc/machine-id"]
 
 
 def run(*command: str | Path, **options: Any) -> str:
@@ -256,7 +257,7 @@ class Project:
     def omitted(self) -> None:
         """Prints the writable mounts that no backup includes."""
         config = self.config()
-        covered = [*self.directories(config), *SYSTEM_DIRECTORIES, "/var/lib/docker"]
+        covered = [*self.directories(config), *map(os.path.realpath, SYSTEM_PATHS)]
         mounts = self.writable_mounts(config, "bind")
         for path in sorted(mounts):
             if Path(path) == self.directory or not (

@@ -25,13 +25,35 @@ COMPLETE = "complete"
 # restic retries an unreachable server for a quarter of an hour.
 QUERY_SECONDS = 40
 LOCK_SECONDS = 3600
-# restic's exit status for a snapshot that lacks files.
-INCOMPLETE = 3
+# restic's exit statuses. Before version 0.17, only its message tells the last two from other errors.
+INCOMPLETE, MISSING, LOCKED = 3, 10, 11
+OLD_MESSAGES = {
+    MISSING: "unable to open config file: .*(does not exist|no such file)",
+    LOCKED: "already locked|lock was created",
+}
 ALWAYS_KEPT = 3
 
 
 class IncompleteSnapshot(Failure):
     """restic could not read some files."""
+
+
+class LockedRepository(Failure):
+    """Another process holds a conflicting lock."""
+
+
+class MissingRepository(Failure):
+    """The server has responded, and has no repository."""
+
+    is_missing = True
+
+
+def error_of(status: int, stderr: str) -> Failure:
+    message = "\n".join(stderr.strip().splitlines()[-6:]) or f"restic exited with {status}"
+    if status == 1:
+        status = next((new for new, pattern in OLD_MESSAGES.items() if re.search(pattern, stderr)), status)
+    kinds = {INCOMPLETE: IncompleteSnapshot, MISSING: MissingRepository, LOCKED: LockedRepository}
+    return kinds.get(status, Failure)(message)
 
 
 @dataclass(frozen=True)
@@ -43,7 +65,7 @@ class Snapshot:
 
     @classmethod
     def parse(cls, record: Json) -> "Snapshot":
-        taken_at = datetime.fromisoformat(re.sub(r"\.\d+", "", record["time"]))
+        taken_at = datetime.fromisoformat(record["time"])
         is_complete = COMPLETE in (record.get("tags") or [])
         return cls(record["short_id"], record["hostname"], int(taken_at.timestamp()), is_complete)
 
@@ -90,8 +112,7 @@ class Repository:
                 last_line = (expired.stderr or b"").decode(errors="replace").strip().rpartition("\n")[2]
                 raise Failure(f"the repository did not respond within {timeout} s. {last_line}".strip()) from None
         if result.returncode:
-            message = "\n".join(result.stderr.strip().splitlines()[-6:]) or f"restic exited with {result.returncode}"
-            raise (IncompleteSnapshot if result.returncode == INCOMPLETE else Failure)(message)
+            raise error_of(result.returncode, result.stderr)
         return result.stdout or ""
 
     def query(self, *arguments: str, seconds: int = QUERY_SECONDS) -> str:
@@ -103,8 +124,8 @@ class Repository:
         while True:
             try:
                 return self.run_once(list(arguments), None, stdout)
-            except Failure as failure:
-                if not re.search("already locked|lock was created", str(failure)) or time.monotonic() > deadline:
+            except LockedRepository:
+                if time.monotonic() > deadline:
                     raise
             # This removes only the locks of processes that have ended.
             self.run_once(["unlock"], QUERY_SECONDS, subprocess.PIPE)
@@ -126,7 +147,7 @@ class Repository:
     def snapshots(self, seconds: int = QUERY_SECONDS) -> list[Snapshot]:
         """Returns all snapshots, oldest first."""
         records = json.loads(self.query("snapshots", "--json", seconds=seconds)) or []
-        return sorted(map(Snapshot.parse, records), key=lambda snapshot: snapshot.time)
+        return [Snapshot.parse(one) for one in sorted(records, key=lambda one: datetime.fromisoformat(one["time"]))]
 
     def backups(self, seconds: int = QUERY_SECONDS) -> list[Snapshot]:
         return [snapshot for snapshot in self.snapshots(seconds) if snapshot.is_complete]

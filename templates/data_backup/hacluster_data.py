@@ -2,10 +2,11 @@
 """Managed by hacluster. Guards, backs up, tests and restores one data store on this node.
 
 The state file has the key `paths` once this node is known to continue the store's history. A new disk lacks that key,
-so the guard then queries the repository. The key `restoring` exists from the first change of a restore to its last.
+so the guard then queries the repository. The key `is_lost` exists from a refusal until a restore or an acceptance, and
+`restoring` from the first change of a restore to its last.
 """
 
-# {% include "python/embed_hacluster_node.j2" %}
+# {% include "data_backup/embed_modules.j2" %}
 
 import contextlib
 import json
@@ -19,6 +20,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from data_loss import describe, has_lost_data
+from data_manifest import Manifest, compare, local_groups, local_users
 from data_paths import WORK_PREFIX, clear, has_data, move_contents, remove, work_path
 from data_repository import CACHE, QUERY_SECONDS, IncompleteSnapshot, Repository, Snapshot
 
@@ -89,9 +92,12 @@ class Store:
             write_durably(self.state_file, json.dumps(state))
 
     def record_paths(self, **changes: Any) -> None:
-        """Records that this node has the store's current data, and the inode of each path that holds some."""
-        inodes = {name: path.stat().st_ino for name, path in self.paths.items() if has_data(path)}
-        self.record(paths=inodes, known_backup=None, **changes)
+        """Records that this node has the store's current data."""
+        record = describe(self.paths)
+        # Such a component replaces its own files with those of another node.
+        if self.settings["has_copy"]:
+            record["samples"] = None
+        self.record(is_lost=None, known_backup=None, **record, **changes)
 
     def lock(self, purpose: str = "operation") -> contextlib.AbstractContextManager[None]:
         return file_lock(RUNTIME / f"{self.name}.{purpose}.lock")
@@ -106,19 +112,28 @@ class Store:
 
     # The guard.
 
-    def own_backups(self, seconds: int = QUERY_SECONDS) -> list[Snapshot]:
-        """Returns the backups of this node's data. A node without any succeeds the nodes that have left the store."""
-        backups, nodes = self.repository.backups(seconds), self.settings["nodes"]
-        if self.settings["is_replicated"] or len(nodes) == 1:
-            return backups
-        return [one for one in backups if one.node == self.node] or [one for one in backups if one.node not in nodes]
+    def manifest_of(self, backup: Snapshot, seconds: int = QUERY_SECONDS) -> Manifest:
+        path = str(self.work / "manifest.json")
+        return Manifest.parse(self.repository.query("dump", backup.id, path, seconds=seconds))
 
-    def has_lost_data(self, inodes: dict[str, int]) -> bool:
-        """Returns whether all data is gone, or a path has been replaced by an empty one."""
-        known = [(path, inodes[name]) for name, path in self.paths.items() if name in inodes]
-        empty = [(path, inode) for path, inode in known if not has_data(path)]
-        is_replaced = any(not path.exists() or path.stat().st_ino != inode for path, inode in empty)
-        return is_replaced or (bool(empty) and not any(map(has_data, self.paths.values())))
+    def latest_backups(self, backups: list[Snapshot], seconds: int = QUERY_SECONDS) -> list[Snapshot]:
+        """Returns the newest backup of this node's data, or several if the node may succeed any of their nodes.
+
+        A node succeeds one that has left the store, unless the two had their own data side by side.
+        """
+        if self.settings["is_replicated"]:
+            return backups[-1:]
+        newest, nodes = {one.node: one for one in backups}, self.settings["nodes"]
+        # Release 0.3.0 did not record the nodes of a backup.
+        has_history = self.node in newest and (len(nodes) > 1 or "last_backup" in self.state())
+        for one in sorted(newest.values(), key=backups.index, reverse=True):
+            if one.node == self.node:
+                return [one]
+            if one.node not in nodes:
+                peers = self.manifest_of(one, seconds).nodes or [one.node] + [self.node] * has_history
+                if self.node not in peers:
+                    return [newest[node] for node in peers if node in newest and node not in nodes]
+        return []
 
     def require_finished_restore(self) -> None:
         if restoring := self.state().get("restoring"):
@@ -130,7 +145,9 @@ class Store:
     def require_no_backup(self) -> None:
         """Fails if the repository has a backup, which this node's data does not continue."""
         if "known_backup" not in self.state():
-            self.record(known_backup=max((one.time for one in self.own_backups()), default=None))
+            self.record(is_lost=True)
+            latest = self.latest_backups(self.repository.backups())
+            self.record(known_backup=max((one.time for one in latest), default=None))
         if taken_at := self.state().get("known_backup"):
             has_files = "paths" not in self.state() and any(map(has_data, self.paths.values()))
             fault = "has only new files or files of unknown origin" if has_files else "has lost that data"
@@ -142,7 +159,9 @@ class Store:
 
     def is_current(self) -> bool:
         state = self.state()
-        return "paths" in state and not self.has_lost_data(state["paths"])
+        return (
+            "paths" in state and not state.keys() & {"is_lost", "known_backup"} and not has_lost_data(self.paths, state)
+        )
 
     def has_copy(self) -> bool:
         return bool(self.settings["has_copy"]) and self.run_hook("has_copy").returncode == 0
@@ -152,6 +171,8 @@ class Store:
         self.require_finished_restore()
         if not self.is_current():
             if self.has_copy():
+                with contextlib.suppress(OSError):
+                    self.record(is_lost=None, known_backup=None)
                 return
             self.require_no_backup()
         with contextlib.suppress(OSError):  # A full disk must not keep the service from starting.
@@ -184,10 +205,14 @@ class Store:
             stopped.unlink()
 
     def snapshot(self, sources: dict[str, Path], **options: int) -> str:
-        """Takes a snapshot with a manifest, which maps each declared path to its location in the snapshot."""
+        """Takes a snapshot with a manifest."""
         sources = {name: path for name, path in sources.items() if path.is_dir() or path.is_file()}
+        units = [unit.replace("@.", "@any.") for unit in self.settings["units"]]
+        accounts = [name for unit in units for name in unit_property(unit, "User,Group").split()]
         manifest = self.work / "manifest.json"
-        manifest.write_text(json.dumps({name: str(path) for name, path in sources.items()}))
+        manifest.write_text(
+            Manifest(sources, self.settings["nodes"], accounts, local_users(), local_groups()).to_json()
+        )
         return self.repository.take_snapshot(self.node, [manifest, *sources.values()], f"{WORK_PREFIX}.*", **options)
 
     def snapshot_live(self) -> str:
@@ -198,21 +223,33 @@ class Store:
 
     def snapshot_stopped(self) -> str:
         """Uploads the data while the service runs, so that it stops only for the changes since then."""
-        if not (running := self.running_units()):
-            return self.snapshot(self.paths)
-        with contextlib.suppress(IncompleteSnapshot):
-            self.snapshot(self.paths)
-        (RUNTIME / f"{self.name}.stopped").write_text(" ".join(running))
+        if self.running_units():
+            with contextlib.suppress(IncompleteSnapshot):
+                self.snapshot(self.paths)
+        # The jobs and migrations of an application share this lock while they run.
+        with self.lock("writers"):
+            if not (running := self.running_units()):
+                return self.snapshot(self.paths)
+            (RUNTIME / f"{self.name}.stopped").write_text(" ".join(running))
+            try:
+                self.stop_units()
+                return self.snapshot(self.paths, lock_seconds=STOPPED_LOCK_SECONDS)
+            finally:
+                self.resume()
+
+    def open_repository(self) -> None:
+        """A new repository would hide the off-site copy, which only `apply` can bring back."""
+        if not self.settings.get("has_offsite_copy"):
+            return self.repository.open_or_create()
         try:
-            self.stop_units()
-            return self.snapshot(self.paths, lock_seconds=STOPPED_LOCK_SECONDS)
-        finally:
-            self.resume()
+            self.repository.query("cat", "config")
+        except Failure as failure:
+            raise Failure(f"cannot open the repository; run `hacluster apply`: {failure}") from None
 
     def take_backup(self) -> str | None:
         """Returns the ID of a new snapshot, or None if another node takes it."""
         if self.settings["copy"] != "dump":
-            self.repository.open_or_create()
+            self.open_repository()
             return self.snapshot_stopped() if self.settings["copy"] == "stop" else self.snapshot_live()
         directory = self.fresh_directory("dump")
         try:
@@ -222,7 +259,7 @@ class Store:
             checked(dumped)
             if not has_data(directory):
                 raise Failure(f"the `dump` command of {self.name} wrote nothing to $DATA_DIR")
-            self.repository.open_or_create()
+            self.open_repository()
             return self.snapshot({"dump": directory})
         finally:
             remove(directory)
@@ -231,7 +268,8 @@ class Store:
         with self.lock():
             self.require_finished_restore()
             if not self.is_current() and not self.has_copy():
-                self.repository.open_or_create()
+                self.record(is_lost=True)
+                self.open_repository()
                 self.require_no_backup()
             self.record_paths()
             self.work.mkdir(parents=True, exist_ok=True)
@@ -241,30 +279,18 @@ class Store:
                 return
             self.repository.mark_complete(snapshot_id)
             self.record(last_run=started, last_backup=started)
-            nodes = {one.node for one in self.own_backups()}
+            nodes = {one.node for one in self.repository.backups()} if self.settings["is_replicated"] else set()
             self.repository.expire(self.node, nodes | {self.node}, self.settings["retention_days"])
             print(f"backed up {self.name}")
 
     # Restores.
 
     def find_backup(self, backup_id: str) -> Snapshot:
-        is_latest = backup_id == "latest"
-        found = self.own_backups() if is_latest else [one for one in self.repository.backups() if one.id == backup_id]
+        is_latest, backups = backup_id == "latest", self.repository.backups()
+        found = self.latest_backups(backups) if is_latest else [one for one in backups if one.id == backup_id]
         if not found:
             raise Failure(f"{self.name} has no backup" + (f" of {self.node}" if is_latest else f" {backup_id}"))
         return found[-1]
-
-    def sources_in(self, backup: Snapshot) -> dict[str, Path]:
-        """Returns the location in `backup` of each of the store's paths, or of its dump."""
-        manifest = json.loads(self.repository.query("dump", backup.id, str(self.work / "manifest.json")))
-        wanted = ["dump"] if self.settings["copy"] == "dump" else list(self.paths)
-        # A store with one path may have been moved to another.
-        if len(manifest) == len(wanted) == 1 and ("dump" in manifest) == ("dump" in wanted):
-            manifest = dict(zip(wanted, manifest.values(), strict=True))
-        sources = {name: Path(manifest[name]) for name in wanted if name in manifest}
-        if manifest and not sources:
-            raise Failure(f"the backup {backup.id} contains {', '.join(manifest)}, but not {', '.join(wanted)}")
-        return sources
 
     def test(self) -> None:
         """Checks the repository, restores the latest backup to a temporary directory, and verifies the files."""
@@ -274,7 +300,7 @@ class Store:
             size = self.repository.size_of(backup)
             try:
                 if size + SPARE_BYTES < shutil.disk_usage(directory).free:
-                    for source in self.sources_in(backup).values():
+                    for source in self.manifest_of(backup).sources.values():
                         extracted = self.repository.extract(backup, source, directory)
                         if self.settings["verify"]:
                             checked(self.run_hook("verify", extracted))
@@ -290,30 +316,44 @@ class Store:
     def staging_directory(self, name: str) -> Path:
         return self.work / "restore" if name == "dump" else work_path(self.paths[name], "restore")
 
-    def fetch(self, backup_id: str) -> None:
+    def fetch(self, backup_id: str, *mappings: str) -> None:
         """Downloads and verifies a backup beside the current data. This changes nothing that the service uses."""
         with self.lock():
-            backup, staged = self.find_backup(backup_id), {}
+            backup, staged, restoring = self.find_backup(backup_id), {}, self.state().get("restoring", {})
+            renames = dict(mapping.partition("=")[::2] for mapping in mappings)
+            if not renames and restoring.get("backup") == backup.id:
+                renames = restoring.get("renames", {})
+            manifest, is_dump = self.manifest_of(backup), self.settings["copy"] == "dump"
+            targets = ["dump"] if is_dump else list(self.paths)
+            sources = manifest.assign(targets, renames, f"hacluster data restore {self.selector} --backup {backup.id}")
             self.record(staged=None)
-            for name, source in self.sources_in(backup).items():
+            self.work.mkdir(parents=True, exist_ok=True)
+            with (self.work / "listing").open("w") as listing:
+                self.repository.run("ls", "--json", backup.id, stdout=listing.fileno())
+            for name, source in sources.items():
                 directory = self.staging_directory(name)
                 remove(directory)
                 checked(execute("install", "-d", "-m", "0700", str(directory)))
                 try:
                     staged[name] = str(self.repository.extract(backup, source, directory))
+                    if not is_dump and not self.settings.get("is_shared"):
+                        manifest.map_owners(Path(staged[name]), self.paths[name])
                     if self.settings["verify"]:
                         checked(self.run_hook("verify", Path(staged[name])))
                 except Failure:
                     remove(directory)
                     raise
-            self.record(staged={"backup": backup.id, "time": backup.time, "paths": staged})
+            for name in sorted(set(targets) - sources.keys()):
+                print(f"warning: {name} is not in the backup, and stays as it is")
+            details = {"renames": renames, "sources": {name: str(source) for name, source in sources.items()}}
+            self.record(staged={"backup": backup.id, "time": backup.time, "paths": staged} | details)
 
     def stop(self) -> None:
         """Begins the restore. From here on, the guard refuses to start the service."""
         with self.lock():
             state, label = self.state(), time.strftime("before-%Y%m%dT%H%M%SZ", time.gmtime())
             restoring = state.get("restoring") or {"label": label, "moved": [], "units": self.running_units()}
-            self.record(restoring=restoring | {"backup": state["staged"]["backup"]})
+            self.record(restoring=restoring | {key: state["staged"][key] for key in ("backup", "renames")})
             self.stop_units()
             if self.settings["stop"]:
                 checked(self.run_hook("stop"))
@@ -336,6 +376,10 @@ class Store:
                 if kept.exists():
                     print(f"{self.node} keeps the previous data in {kept}")
                 move_contents(Path(staged[name]), path)
+            for name, source in self.state()["staged"]["sources"].items():
+                count = compare(self.work / "listing", Path(source), self.paths.get(name, Path(staged[name])))
+                if name != "dump":
+                    print(f"{name} on {self.node} has all files of the backup ({count})")
             if "dump" in staged:
                 print(checked(self.run_hook("load", Path(staged["dump"]))), end="")
             os.sync()
@@ -343,6 +387,7 @@ class Store:
             self.record_paths(last_backup=last_backup, restoring=None, staged=None, units_to_start=restoring["units"])
             for name in staged:
                 remove(self.staging_directory(name))
+            remove(self.work / "listing")
 
     def start(self) -> None:
         """Starts the units that were running before the restore."""
@@ -355,7 +400,7 @@ class Store:
 
     def backups(self) -> None:
         backups = self.repository.backups()
-        latest = self.own_backups()[-1:]
+        latest = self.latest_backups(backups)
         print(json.dumps([asdict(one) | {"is_latest": one in latest} for one in backups]))
 
     def is_backup_running(self) -> bool:
@@ -370,9 +415,10 @@ class Store:
         if was_left_to_another and time.time() < state["last_run"] + OTHER_NODE_SECONDS:
             return False
         try:
-            return not self.own_backups(PROBE_SECONDS)
+            return not self.latest_backups(self.repository.backups(PROBE_SECONDS), PROBE_SECONDS)
         except Failure as failure:
-            return "repository does not exist" in str(failure)
+            # A user's copy of an older data_repository.py has no class for this error.
+            return hasattr(failure, "is_missing")
 
     def has_run(self) -> None:
         if not self.is_backup_running() and ("last_run" not in self.state() or self.has_lost_backups()):

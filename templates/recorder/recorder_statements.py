@@ -81,4 +81,5 @@ def during(server: Server, since: float) -> Json | None:
         for row in sample["statements"]:
             total = totals.get(row["id"])
             totals[row["id"]] = row | {name: row[name] + total[name] for name in COUNTERS if total}
-    return {"since": start, "statements": sorted(totals.values(), key=lambda row: -row["milliseconds"])[:500]}
+    statements = sorted(totals.values(), key=lambda row: -row["milliseconds"])[:500]
+    return {"since": start, "reset_at": current["reset_at"], "statements": statements}

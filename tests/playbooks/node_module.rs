@@ -40,6 +40,7 @@ fn every_template_embeds_the_unchanged_module_before_it_imports_it() {
         // These modules are only installed inside a program.
         let program = match name {
             "python/hacluster_clients.py" => "checker/hacluster_checker.py",
+            "data_backup/data_loss.py" | "data_backup/data_manifest.py" => "data_backup/hacluster_data.py",
             _ if name.starts_with("app/hacluster_") => "app/hacluster_app.py",
             _ => name,
         };

@@ -42,6 +42,15 @@ pub(crate) struct DataRestoreArgs {
     /// The ID of the backup, as shown by `data list`.
     #[arg(long, value_name = "ID", default_value = "latest")]
     pub(crate) backup: String,
+    /// Restore the backup's path OLD to the store's path NEW. Repeatable.
+    ///
+    /// Required for each path that the store no longer has. An empty NEW skips that path.
+    #[arg(long, value_name = "OLD=NEW", value_parser = parse_mapping)]
+    pub(crate) map: Vec<String>,
+}
+
+fn parse_mapping(text: &str) -> Result<String, &'static str> {
+    text.contains('=').then(|| text.to_owned()).ok_or("expected two paths, such as /srv/uploads=/srv/files")
 }
 
 /// Let a store start without the data of its backup.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::base::printed_command::{HACLUSTER, static_message};
-use crate::base::shell::quote;
+use crate::base::shell::words;
 use crate::cmd::data::args::{DataCommand, StoreSelection};
 use crate::cmd::runtime::block_on;
 use crate::connection::connect::{self, HostConnections};
@@ -107,18 +107,18 @@ impl<'a> Nodes<'a> {
     }
 
     /// Runs a command of the store's script.
-    async fn call(&self, store: &Store, command: &str, argument: Option<&str>) -> Result<String, Failure> {
+    async fn call(&self, store: &Store, command: &str, arguments: &[&str]) -> Result<String, Failure> {
         let script = format!(
             "test -x {SCRIPT} || {{ echo 'the backups are not set up; run `hacluster apply`' >&2; exit 1; }}\n\
              {SCRIPT} {command} {} {}",
             store.name,
-            argument.map(quote).unwrap_or_default()
+            words(arguments.iter().copied())
         );
         self.run(store, command, &script).await
     }
 
     async fn backups(&self, store: &Store) -> Result<Vec<Backup>, Failure> {
-        serde_json::from_str(&self.call(store, "backups", None).await?).map_err(|error| {
+        serde_json::from_str(&self.call(store, "backups", &[]).await?).map_err(|error| {
             Failure::new(Reason::Host, format!("{}: cannot read the list of backups: {error}", store.node))
         })
     }
@@ -130,7 +130,7 @@ struct Backup {
     id: String,
     node: String,
     time: i64,
-    /// Whether `latest` means this backup on the node that listed it.
+    /// Whether `latest` can mean this backup on the node that listed it.
     #[serde(skip_serializing)]
     is_latest: bool,
 }

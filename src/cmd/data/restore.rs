@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::{Nodes, select};
+use super::{Backup, Nodes, select};
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::consent;
 use crate::cmd::data::args::{DataAcceptArgs, DataRestoreArgs};
@@ -19,13 +19,7 @@ pub(super) async fn restore(ui: &Ui, workspace: &Workspace, args: &DataRestoreAr
     let nodes = connect_to_all(ui, workspace, &stores).await?;
     let _lock = lock_cluster(ui, workspace, &nodes.connections, "data restore").await?;
     let backups = nodes.backups(stores[0]).await?;
-    let is_wanted =
-        |one: &&super::Backup| if args.backup == "latest" { one.is_latest } else { one.id == args.backup };
-    let Some(backup) = backups.iter().find(is_wanted) else {
-        let message = format!("{name} has no backup `{}` for {}", args.backup, node_names(&stores));
-        return Err(Failure::new(Reason::Usage, message)
-            .hint(format!("`{HACLUSTER} data list {name}` shows the backups")));
-    };
+    let backup = find_backup(&backups, &stores, args)?;
     ui.print(&format!(
         "The data of {name} on {} will be replaced with the backup {}, taken on {} at {}.\n\
          The service stops during the replacement. Its current data is kept on the node.\n",
@@ -37,7 +31,8 @@ pub(super) async fn restore(ui: &Ui, workspace: &Workspace, args: &DataRestoreAr
     consent::confirm_cluster_name(ui, workspace.name(), args.target.confirm.as_deref())?;
     let arguments = format!("{} --backup {}", selector(&stores), backup.id);
     let entry = HistoryEntry::start(ui, workspace, format!("data restore {arguments}"));
-    entry.finish(replace_data(&nodes, &stores, &backup.id, &arguments).await)?;
+    let fetched: Vec<&str> = [&backup.id].into_iter().chain(&args.map).map(String::as_str).collect();
+    entry.finish(replace_data(&nodes, &stores, &fetched, &arguments).await)?;
     let restored: Vec<&str> = stores.iter().map(|store| &*store.node).collect();
     ui.json(&json!({ "type": "data_restored", "store": name, "nodes": restored, "backup": backup }))?;
     ui.print_success(&format!(
@@ -46,11 +41,36 @@ pub(super) async fn restore(ui: &Ui, workspace: &Workspace, args: &DataRestoreAr
     Ok(Exit::Clean)
 }
 
+fn find_backup<'b>(
+    backups: &'b [Backup],
+    stores: &[&Store],
+    args: &DataRestoreArgs,
+) -> Result<&'b Backup, Failure> {
+    let name = &args.target.store;
+    let is_wanted =
+        |one: &&Backup| if args.backup == "latest" { one.is_latest } else { one.id == args.backup };
+    match backups.iter().filter(is_wanted).collect::<Vec<_>>()[..] {
+        [backup] => Ok(backup),
+        [] => {
+            let message = format!("{name} has no backup `{}` for {}", args.backup, node_names(stores));
+            Err(Failure::new(Reason::Usage, message)
+                .hint(format!("`{HACLUSTER} data list {name}` shows the backups")))
+        }
+        ref several => {
+            let message = format!("several nodes with separate data have left {name}");
+            let command = format!("{HACLUSTER} data restore {} --backup", selector(stores));
+            let hints =
+                several.iter().map(|one| format!("for the data of {}, run `{command} {}`", one.node, one.id));
+            Err(hints.fold(Failure::new(Reason::Usage, message), Failure::hint))
+        }
+    }
+}
+
 /// Performs each phase on all nodes before the next, so that no replica keeps or spreads the previous data.
 async fn replace_data(
     nodes: &Nodes<'_>,
     stores: &[&Store],
-    backup: &str,
+    fetched: &[&str],
     arguments: &str,
 ) -> Result<(), Failure> {
     let unchanged = |failure: Failure| failure.hint("the data was not changed");
@@ -62,19 +82,19 @@ async fn replace_data(
     let not_started = |failure: Failure| {
         failure.hint(format!("the data was restored; start the service with `{HACLUSTER} apply`"))
     };
-    run_phase(nodes, stores, "fetch", Some(backup)).await.map_err(unchanged)?;
-    run_phase(nodes, stores, "stop", None).await.map_err(unfinished)?;
-    run_phase(nodes, stores, "replace", None).await.map_err(unfinished)?;
-    run_phase(nodes, stores, "start", None).await.map_err(not_started)
+    run_phase(nodes, stores, "fetch", fetched).await.map_err(unchanged)?;
+    run_phase(nodes, stores, "stop", &[]).await.map_err(unfinished)?;
+    run_phase(nodes, stores, "replace", &[]).await.map_err(unfinished)?;
+    run_phase(nodes, stores, "start", &[]).await.map_err(not_started)
 }
 
 async fn run_phase(
     nodes: &Nodes<'_>,
     stores: &[&Store],
     phase: &str,
-    argument: Option<&str>,
+    arguments: &[&str],
 ) -> Result<(), Failure> {
-    for output in join_all(stores.iter().map(|store| nodes.call(store, phase, argument))).await {
+    for output in join_all(stores.iter().map(|store| nodes.call(store, phase, arguments))).await {
         nodes.ui.print(&output?)?;
     }
     Ok(())
@@ -91,7 +111,7 @@ pub(super) async fn accept(ui: &Ui, workspace: &Workspace, args: &DataAcceptArgs
     ))?;
     consent::confirm_cluster_name(ui, workspace.name(), args.confirm.as_deref())?;
     let entry = HistoryEntry::start(ui, workspace, format!("data accept {}", selector(&stores)));
-    entry.finish(run_phase(&nodes, &stores, "accept", None).await)?;
+    entry.finish(run_phase(&nodes, &stores, "accept", &[]).await)?;
     let accepted: Vec<&str> = stores.iter().map(|store| &*store.node).collect();
     ui.json(&json!({ "type": "data_accepted", "store": args.store, "nodes": accepted }))?;
     ui.print_success(&format!("Start the service with `{HACLUSTER} apply`.\n"))?;

@@ -35,18 +35,16 @@ pub(super) async fn restore(
         .map_err(unchanged)?;
     let Some(recovered) = recovered else { return Ok(Exit::Interrupted) };
     session.ui.note(&recovered.describe(&request.zone));
-    let served =
-        session.run_interruptible::<()>(&mut stops, member, "serve_beside", json!({ "port": port })).await;
-    if served.map_err(unchanged)?.is_none() {
-        return Ok(Exit::Interrupted);
-    }
+    let fields = json!({ "port": port, "script": include_str!("dump_table.sh") });
+    let served = session.run_interruptible::<String>(&mut stops, member, "serve_beside", fields).await;
+    let Some(script) = served.map_err(unchanged)? else { return Ok(Exit::Interrupted) };
     session.ui.json(
         &json!({ "type": "restored_beside", "host": host, "port": port, "target": resolved.argument }),
     )?;
     // Through a pipe, psql would commit the first part of a dump that fails.
     session.ui.print_success(&format!(
         "{host} runs a copy of the data at {target}.\nTo copy a dropped table back:\n  \
-         {HACLUSTER} ssh --root {host} -- env -C / runuser -u postgres -- pg_dump -p {port} -t TABLE DATABASE >TABLE.sql && \
+         {HACLUSTER} ssh --root {host} -- runuser -u postgres -- sh {script} DATABASE TABLE >TABLE.sql && \
          {HACLUSTER} psql{} -- -1 -v ON_ERROR_STOP=1 -f - DATABASE <TABLE.sql\n\
          To remove the copy:\n  {HACLUSTER} exec --on {host} -- systemctl stop postgres-beside\n",
         session.instance.flag(),

@@ -6,11 +6,16 @@ mod offline;
 mod online;
 
 use clap::{ArgGroup, Args};
+use serde::Deserialize;
+use serde_json::json;
 
 use super::apply;
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
+use crate::cmd::import::output::print_findings;
 use crate::component::dr::operations::guards;
+use crate::component::postgres::operations::import::responses::ImportFinding;
+use crate::component::postgres::operations::upgrade::session::UpgradeSession;
 use crate::connection::checkout;
 use crate::connection::connect::HostConnections;
 use crate::exec::LockedHosts;
@@ -34,6 +39,7 @@ pub(crate) struct UpgradeArgs {
     /// Upgrade while the cluster keeps serving, with a pause of seconds.
     ///
     /// The old version keeps receiving all writes. To go back, set the old version and run this command again.
+    /// With the running version, it checks that copy, and restarts it if necessary.
     #[arg(long)]
     pub(crate) online: bool,
     /// Take a verified backup, and upgrade with hard links instead of a copy.
@@ -68,8 +74,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit
 }
 
 /// Updates everything that depends on the version, and starts the members that are stopped.
-fn apply_all(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
-    apply::run(ui, globals, &ApplyArgs { auto_approve: true, no_diff: true, ..ApplyArgs::default() })
+fn apply_all(ui: &Ui, globals: &Globals, except: Option<&str>) -> Result<Exit, Failure> {
+    let mut args = ApplyArgs { auto_approve: true, no_diff: true, ..ApplyArgs::default() };
+    args.select.exclude.extend(except.map(str::to_owned));
+    apply::run(ui, globals, &args)
 }
 
 async fn lock_members(
@@ -84,6 +92,27 @@ async fn lock_members(
         return Err(Failure::new(Reason::Unreachable, message));
     }
     checkout::lock_cluster(ui, workspace, reached, "upgrade").await
+}
+
+#[derive(Deserialize)]
+struct Findings {
+    errors: Vec<ImportFinding>,
+    warnings: Vec<ImportFinding>,
+}
+
+/// Lists the objects that the switch does not keep, and fails if it would lose any or leave the encrypted volume.
+async fn assess(session: &mut UpgradeSession<'_>, is_online: bool) -> Result<(), Failure> {
+    let fields = json!({ "is_online": is_online, "has_replicas": session.states.len() > 1 });
+    let Findings { errors, warnings } = session.call("assess", fields).await?;
+    session.ui.json(&json!({ "type": "upgrade_check", "errors": errors, "warnings": warnings }))?;
+    print_findings(session.ui, &warnings, &errors);
+    if !errors.is_empty() {
+        return Err(Failure::new(
+            Reason::Unsafe,
+            if is_online { "cannot upgrade online" } else { "cannot upgrade" },
+        ));
+    }
+    session.call_all("check_encryption", &json!({})).await
 }
 
 fn no_primary_error() -> Failure {

@@ -2,8 +2,9 @@
 
 use std::time::Instant;
 
-use super::{UpgradeArgs, apply_all, check_versions, lock_members, no_primary_error};
+use super::{UpgradeArgs, apply_all, assess, check_versions, lock_members, no_primary_error};
 use crate::base::printed_command::HACLUSTER;
+use crate::base::shell::quote;
 use crate::cmd::backup::{require_backup_hosts, tasks};
 use crate::cmd::consent;
 use crate::cmd::runtime::block_on;
@@ -13,6 +14,7 @@ use crate::component::postgres::operations::upgrade::packages::{self, SCRIPT_TIM
 use crate::component::postgres::operations::upgrade::script::{
     InterruptedUpgrade, Transfer, interrupted_upgrade, progress_script,
 };
+use crate::component::postgres::operations::upgrade::session::UpgradeSession;
 use crate::connection::{checkout, connect};
 use crate::exec::{DetachedStep, LockedHosts};
 use crate::facts::services::patroni::PatroniFact;
@@ -27,10 +29,6 @@ use crate::secrets::redact::SecretMask;
 use crate::workspace::Workspace;
 use crate::workspace::history_entry::HistoryEntry;
 
-/// Rebuilds the planner statistics, which an upgrade does not preserve. Queries are slow without them.
-const ANALYZE_SCRIPT: &str = "systemctl reset-failed hacluster-analyze 2>/dev/null\n\
-    systemd-run -q --collect --unit=hacluster-analyze --uid=postgres --working-directory=/ vacuumdb --all --analyze-in-stages\n";
-
 pub(super) fn run(
     ui: &Ui,
     globals: &Globals,
@@ -41,7 +39,7 @@ pub(super) fn run(
     if !block_on(upgrade_data(ui, workspace, args, &backup_hosts))?? {
         return Ok(Exit::Clean);
     }
-    let exit = apply_all(ui, globals)?;
+    let exit = apply_all(ui, globals, None)?;
     if exit == Exit::Clean {
         block_on(start_analyze(ui, workspace))??;
     }
@@ -65,6 +63,7 @@ async fn upgrade_data(
     if upgrade.interrupted.is_some() {
         ui.print("An earlier upgrade was interrupted, and all members are stopped.\n")?;
     } else {
+        upgrade = upgrade.assess().await?;
         upgrade.check().await?;
     }
     if args.check {
@@ -87,7 +86,7 @@ async fn upgrade_data(
         let backup = tasks::run_backup(ui, workspace, backup_hosts, "full").await;
         backup.map_err(|failure| failure.hint("the upgrade was not started"))?;
         ui.print_success("took and verified a full backup\n")?;
-        upgrade = Upgrade::open(ui, workspace, transfer).await?;
+        upgrade = Upgrade::open(ui, workspace, transfer).await?.assess().await?;
     }
     let entry = HistoryEntry::start(ui, workspace, format!("upgrade ({})", upgrade.versions()));
     entry.finish(upgrade.convert_data().await).map(|()| true)
@@ -129,10 +128,15 @@ impl<'a> Upgrade<'a> {
         format!("PostgreSQL {} -> {}", self.current, *self.workspace.inventory.postgres.version)
     }
 
+    async fn assess(mut self) -> Result<Self, Failure> {
+        let mut session = UpgradeSession::open(self.members.ui, self.workspace, self.members.hosts).await?;
+        let assessed = assess(&mut session, false).await;
+        self.members.hosts = session.close().await;
+        assessed.map(|()| self).map_err(untouched)
+    }
+
     async fn check(&self) -> Result<(), Failure> {
         let (PostgresMembers { hosts, primary, .. }, started) = (&self.members, Instant::now());
-        let untouched =
-            |failure: Failure| failure.hint("PostgreSQL is still running, and its data is unchanged");
         packages::install(self.workspace, hosts).await.map_err(untouched)?;
         let script = self.transfer.check_script(&self.workspace.inventory);
         hosts.run_checked(primary, &script, SCRIPT_TIMEOUT).await.map_err(|error| untouched(error.into()))?;
@@ -165,6 +169,10 @@ impl<'a> Upgrade<'a> {
     }
 }
 
+fn untouched(failure: Failure) -> Failure {
+    failure.hint("PostgreSQL is still running, and its data is unchanged")
+}
+
 async fn find_interrupted(cluster: &Cluster, hosts: &LockedHosts) -> Option<InterruptedUpgrade> {
     let (script, mut outputs) = (progress_script(&cluster.inventory), Vec::new());
     for host in cluster.names_with_role("patroni") {
@@ -179,7 +187,13 @@ async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
         connect::connect_and_observe_all(ui, workspace, &health::group_needs(workspace)).await?;
     let Some(leader) = GroupId::PATRONI.leader_host(&observed.view) else { return Ok(()) };
     let hosts = checkout::lock_cluster(ui, workspace, &reached.ok, "upgrade").await?;
-    hosts.run_checked(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(|error| {
+    let script = format!(
+        "systemctl reset-failed hacluster-analyze 2>/dev/null\n\
+         systemd-run -q --collect --unit=hacluster-analyze --uid=postgres --working-directory=/ -E PGPORT={} sh -c {}\n",
+        workspace.inventory.postgres.port,
+        quote(&include_str!("analyze.sh").replace('$', "$$"))
+    );
+    hosts.run_checked(&leader, &script, SCRIPT_TIMEOUT).await.map_err(|error| {
         let hint =
             format!("queries are slow until you run `{HACLUSTER} exec --on {leader} --timeout 12h -- runuser -u postgres -- vacuumdb --all --analyze-in-stages`");
         Failure::new(Reason::Host, format!("PostgreSQL is running, but ANALYZE did not start on {error}"))

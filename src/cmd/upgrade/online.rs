@@ -4,16 +4,13 @@
 
 use std::time::Instant;
 
-use serde::Deserialize;
 use serde_json::json;
 
-use super::{UpgradeArgs, apply_all, check_versions, lock_members, no_primary_error};
+use super::{UpgradeArgs, apply_all, assess, check_versions, lock_members, no_primary_error};
 use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::cmd::backup::tasks;
 use crate::cmd::consent;
-use crate::cmd::import::output::print_findings;
 use crate::cmd::runtime::block_on;
-use crate::component::postgres::operations::import::responses::ImportFinding;
 use crate::component::postgres::operations::upgrade::packages::{self, SCRIPT_TIMEOUT};
 use crate::component::postgres::operations::upgrade::script::Transfer;
 use crate::component::postgres::operations::upgrade::session::{Phase, UpgradeSession};
@@ -43,12 +40,15 @@ pub(super) fn run(
     args: &UpgradeArgs,
 ) -> Result<Exit, Failure> {
     let work = async |session: &mut UpgradeSession<'_>| {
-        if args.discard { discard(session, args).await } else { upgrade(session, args).await }
+        let outcome = if args.discard { discard(session, args).await } else { upgrade(session, args).await };
+        Ok((outcome?, must_restart_pools(session)))
     };
-    if let Outcome::Ended(exit) = block_on(with_session(ui, workspace, work))?? {
-        return Ok(exit);
-    }
-    let exit = apply_all(ui, globals).map_err(|failure| failure.hint(retry_hint()))?;
+    let postponed = match block_on(with_session(ui, workspace, work))?? {
+        (Outcome::Ended(exit), _) => return Ok(exit),
+        (Outcome::Switched, must_restart) => must_restart.then_some("pgbouncer"),
+    };
+    ui.note("The next plan keeps the previous data, and can list the switch's own edits as made outside hacluster.");
+    let exit = apply_all(ui, globals, postponed).map_err(|failure| failure.hint(retry_hint()))?;
     if exit != Exit::Clean {
         ui.note(&format!("The new version serves, but its backups have not started; {}.", retry_hint()));
         return Ok(exit);
@@ -59,7 +59,17 @@ pub(super) fn run(
             .map_err(|failure| failure.hint(retry_hint()))?;
         ui.print_success("took and verified a full backup\n")?;
     }
+    if postponed.is_some() {
+        ui.note(&format!("PgBouncer's settings for this version need a restart; run `{HACLUSTER} apply` at a quiet time."));
+    }
     block_on(with_session(ui, workspace, conclude))?
+}
+
+/// From PostgreSQL 18 on, PgBouncer tracks `search_path`, and it reads that setting only when it starts.
+fn must_restart_pools(session: &UpgradeSession<'_>) -> bool {
+    let wanted = *session.workspace.inventory.postgres.version;
+    session.record().is_some_and(|record| (record.spare >= 18) != (wanted >= 18))
+        && !session.workspace.names_with_role("pgbouncer").is_empty()
 }
 
 async fn with_session<T>(
@@ -84,6 +94,7 @@ async fn upgrade(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Result
     let current = running_version(session)?;
     if current == wanted {
         ui.print_success(&format!("The cluster already runs PostgreSQL {current}.\n"))?;
+        report_rollback(session).await?;
         return Ok(Outcome::Ended(Exit::Clean));
     }
     let (versions, started) = (format!("PostgreSQL {current} -> {wanted}"), Instant::now());
@@ -155,21 +166,10 @@ fn running_version(session: &UpgradeSession<'_>) -> Result<u32, Failure> {
     Ok(leader.version)
 }
 
-#[derive(Deserialize)]
-struct Findings {
-    errors: Vec<ImportFinding>,
-    warnings: Vec<ImportFinding>,
-}
-
 async fn check_data(session: &mut UpgradeSession<'_>, current: u32) -> Result<(), Failure> {
-    let (ui, workspace) = (session.ui, session.workspace);
+    let workspace = session.workspace;
     check_versions(workspace, current)?;
-    let Findings { errors, warnings } = session.call("assess", json!({})).await?;
-    ui.json(&json!({ "type": "upgrade_check", "errors": errors, "warnings": warnings }))?;
-    print_findings(ui, &warnings, &errors);
-    if !errors.is_empty() {
-        return Err(Failure::new(Reason::Unsafe, "cannot upgrade online"));
-    }
+    assess(session, true).await?;
     session.call_all("check_directory", &json!({})).await?;
     packages::install(workspace, &session.hosts).await?;
     let script = Transfer::Copy.check_script(&workspace.inventory);
@@ -194,6 +194,7 @@ async fn check_copy(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Res
         return Err(Failure::new(Reason::Unsafe, message)
             .hint(format!("run `{HACLUSTER} switchover {}`", record.primary)));
     }
+    assess(session, true).await?;
     session.call_all("check_directory", &json!({})).await?;
     packages::install(session.workspace, &session.hosts).await?;
     if args.check { session.call::<u64>("verify", json!({})).await.map(drop) } else { Ok(()) }
@@ -240,16 +241,30 @@ fn report(ui: &Ui, text: &str, since: Instant) {
 
 async fn conclude(session: &mut UpgradeSession<'_>) -> Result<Exit, Failure> {
     session.call_all("enter_phase", &json!({ "is_finished": true })).await?;
-    if let Some(record) = session.record() {
-        let spare = record.spare;
-        session.ui.print_success(&format!(
-            "\nPostgreSQL {spare} keeps a copy of the data on {}, until the schema changes.\n  \
+    report_rollback(session).await.map(|()| Exit::Clean)
+}
+
+/// Offers the other version's copy only if it has caught up with the running version.
+async fn report_rollback(session: &mut UpgradeSession<'_>) -> Result<(), Failure> {
+    let Some(record) = session.record().filter(|record| record.phase != Phase::Copying) else {
+        return Ok(());
+    };
+    let (ui, spare) = (session.ui, record.spare);
+    let checked = session.call::<()>("check_rollback", json!({})).await;
+    ui.json(&json!({ "type": "upgrade_rollback", "version": spare, "is_possible": checked.is_ok() }))?;
+    match checked {
+        Ok(()) => ui.print_success(&format!(
+            "\nPostgreSQL {spare} keeps a copy of the data on {}, which receives all writes.\n  \
              To switch to it, set version = {spare} and run `{HACLUSTER} upgrade --online`.\n  \
-             To delete it, run `{HACLUSTER} upgrade --discard`.\n",
+             Before your next schema migration, run `{HACLUSTER} upgrade --discard`: the copy can make a migration fail.\n",
             record.primary
-        ))?;
+        ))?,
+        Err(failure) => {
+            ui.print_error(&format!("warning: you cannot switch to PostgreSQL {spare}: {}", failure.message));
+            failure.hints.iter().for_each(|hint| ui.print_error(&format!("hint: {hint}")));
+        }
     }
-    Ok(Exit::Clean)
+    Ok(())
 }
 
 async fn discard(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Result<Outcome, Failure> {
@@ -275,6 +290,8 @@ async fn discard(session: &mut UpgradeSession<'_>, args: &UpgradeArgs) -> Result
     consent::confirm_cluster_name(ui, workspace.name(), args.confirm.as_deref())?;
     let entry = HistoryEntry::start(ui, workspace, "upgrade --discard");
     entry.finish(session.call_all("discard", &json!({})).await)?;
-    ui.print_success(&format!("Deleted the data of PostgreSQL {spare}.\n"))?;
+    ui.print_success(&format!(
+        "Deleted the data of PostgreSQL {spare}. Run `{HACLUSTER} apply` to update the extensions.\n"
+    ))?;
     Ok(Outcome::Ended(Exit::Clean))
 }

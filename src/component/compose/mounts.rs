@@ -8,22 +8,8 @@ use super::service::{MountSource, Reference};
 use super::table::LoadedProject;
 use crate::base::problem::Problem;
 use crate::inventory::value::path::host_path;
+use crate::inventory::value::volume::is_system_path;
 use crate::playbook::expand::Store;
-
-/// Mounts below these directories are not a project's data. `hacluster-compose` has the same list.
-const SYSTEM_DIRECTORIES: [&str; 11] = [
-    "/dev",
-    "/etc",
-    "/lib",
-    "/proc",
-    "/run",
-    "/sys",
-    "/tmp",
-    "/usr",
-    "/var/log",
-    "/var/run",
-    "/var/lib/docker",
-];
 
 /// Returns the unprotected paths of the project, and the problems of its mounts.
 pub(super) fn check(loaded: &LoadedProject<'_>, stores: &[Store]) -> (BTreeSet<PathBuf>, Vec<Problem>) {
@@ -66,14 +52,8 @@ fn is_archived_or_system(loaded: &LoadedProject<'_>, source: &Reference) -> bool
     if let Some(name) = loaded.directory.name_of(source) {
         return !name.as_os_str().is_empty();
     }
-    let is_socket = source.path.extension().is_some_and(|extension| extension == "sock");
-    is_socket
-        || loaded
-            .table
-            .directories()
-            .iter()
-            .chain(&SYSTEM_DIRECTORIES)
-            .any(|outer| source.path.starts_with(outer))
+    is_system_path(&source.path)
+        || loaded.table.directories().iter().any(|outer| source.path.starts_with(outer))
 }
 
 fn unprotected_warning(loaded: &LoadedProject<'_>, source: &Reference) -> Problem {

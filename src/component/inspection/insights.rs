@@ -9,6 +9,10 @@ use super::probe::Responses;
 use crate::report::time::format_span;
 
 const UNUSED_INDEX: &str = "unused_index";
+/// Statistics must cover the weekly jobs before they justify dropping an index.
+const UNUSED_SECONDS: f64 = 7.0 * 86_400.0;
+/// The members of a new cluster start within this time of each other.
+const STARTUP_SECONDS: f64 = 120.0;
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct NodeActivity {
@@ -19,14 +23,17 @@ pub(crate) struct NodeActivity {
 #[derive(Debug, Deserialize)]
 struct ServerActivity {
     is_primary: bool,
+    /// The time of the last reset of the statistics.
     started: f64,
     findings: Vec<Finding>,
-    statements: Option<Statements>,
+    statements: Option<QueryStatistics>,
 }
 
 #[derive(Debug, Deserialize)]
-struct Statements {
+struct QueryStatistics {
     since: f64,
+    #[serde(default)]
+    reset_at: f64,
     statements: Vec<Statement>,
 }
 
@@ -85,7 +92,7 @@ impl Insights {
             .filter_map(|(node, one)| Some((node.as_str(), one.server.as_ref()?)))
             .collect();
         let mut insights = Self { availability, ..Self::default() };
-        insights.add_statements(&servers);
+        insights.add_statements(&servers, now);
         for (node, server) in &servers {
             let local = server.findings.iter().filter(|finding| finding.kind != UNUSED_INDEX);
             insights
@@ -104,10 +111,10 @@ impl Insights {
         insights
     }
 
-    fn add_statements(&mut self, servers: &BTreeMap<&str, &ServerActivity>) {
+    fn add_statements(&mut self, servers: &BTreeMap<&str, &ServerActivity>, now: f64) {
         let mut totals = BTreeMap::<&str, Statement>::new();
         for (node, server) in servers {
-            let Some(Statements { since, statements }) = &server.statements else { continue };
+            let Some(QueryStatistics { since, statements, .. }) = &server.statements else { continue };
             self.statements_since = Some(since.min(self.statements_since.unwrap_or(f64::MAX)));
             for statement in statements {
                 let empty = || Statement { calls: 0, rows: 0, milliseconds: 0.0, ..statement.clone() };
@@ -120,6 +127,17 @@ impl Insights {
         }
         self.statements = totals.into_values().collect();
         self.statements.sort_by(|one, other| other.milliseconds.total_cmp(&one.milliseconds));
+        for (node, server) in servers {
+            if let (Some(QueryStatistics { reset_at, .. }), Some(since)) =
+                (&server.statements, self.statements_since)
+                && *reset_at > since + STARTUP_SECONDS
+            {
+                let age = format_span(now - reset_at);
+                self.unknown.push(format!(
+                    "the statistics of {node} were reset {age} ago, so its earlier queries may be missing"
+                ));
+            }
+        }
         if self.statements_since.is_none() {
             self.unknown
                 .push("top queries need the extension pg_stat_statements, which `tuning` creates".to_owned());
@@ -127,8 +145,8 @@ impl Insights {
     }
 
     fn add_unused_indexes(&mut self, primary: &str, servers: &BTreeMap<&str, &ServerActivity>, now: f64) {
-        let uptime =
-            format_span(servers.values().map(|server| now - server.started).fold(f64::MAX, f64::min));
+        let age = servers.values().map(|server| now - server.started).fold(f64::MAX, f64::min);
+        let caveat = if age < UNUSED_SECONDS { "-- only after a week of statistics: " } else { "" };
         for index in servers[primary].findings.iter().filter(|finding| finding.kind == UNUSED_INDEX) {
             let is_same =
                 |other: &Finding| (&other.database, &other.subject) == (&index.database, &index.subject);
@@ -139,9 +157,11 @@ impl Insights {
             let is_listed =
                 |other: &Finding| is_same(other) || other.replacement.as_ref() == Some(&index.subject);
             if servers.values().all(is_unused) && !self.findings.iter().any(is_listed) {
-                let evidence =
-                    format!("{} (a crash resets them; the shortest uptime is {uptime})", index.evidence);
-                self.findings.push(Finding { node: primary.to_owned(), evidence, ..index.clone() });
+                let (evidence, sql) = (
+                    format!("{} {} ago", index.evidence, format_span(age)),
+                    format!("{caveat}{}", index.sql),
+                );
+                self.findings.push(Finding { node: primary.to_owned(), evidence, sql, ..index.clone() });
             }
         }
     }

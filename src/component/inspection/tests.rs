@@ -150,16 +150,19 @@ fn members_are_summed_and_an_index_must_be_unused_on_all() {
     let member = |is_primary: bool, unused: &[&str]| {
         let findings: Value =
             unused.iter().map(|name| json!({ "kind": "unused_index", "subject": name })).collect();
-        let statements = json!({ "since": 0, "statements": [{ "id": "1:1", "calls": 2 }] });
+        let statements = json!({ "since": 0, "reset_at": if is_primary { 0 } else { 500 }, "statements": [{ "id": "1:1", "calls": 2 }] });
         json!({ "states": [], "server": { "is_primary": is_primary, "started": 0, "findings": findings, "statements": statements } })
     };
     let by_node =
         from_value(json!({ "a": member(true, &["idle", "reports"]), "b": member(false, &["idle"]) }))
             .unwrap();
     let responses = Responses { by_node, clock_offsets: BTreeMap::new(), gaps: Vec::new() };
-    let insights = Insights::new(&["a", "b"], &responses, 0.0, 9.0);
+    let insights = Insights::new(&["a", "b"], &responses, 0.0, 900.0);
     assert_eq!(insights.findings.iter().map(|one| &one.subject).collect::<Vec<_>>(), ["idle"]);
     assert_eq!(insights.statements[0].calls, 4);
+    assert!(insights.findings[0].sql.starts_with("--"));
+    assert_eq!(Insights::new(&["a", "b"], &responses, 0.0, 700_000.0).findings[0].sql, "");
+    assert!(matches!(&insights.unknown[..], [note] if note.starts_with("the statistics of b were reset")));
     assert!(Insights::new(&["a", "b", "c"], &responses, 0.0, 9.0).findings.is_empty());
 }
 

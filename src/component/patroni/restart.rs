@@ -146,7 +146,13 @@ impl ResourceKind for PatroniRestart {
         };
         // A stopped server needs no restart, because it loads its settings when it starts.
         let is_pending = member.is_some_and(|member| member["pending_restart"] == true);
-        let overdue = update_restart_reason(&self.packages, member.and_then(postmaster_start_time), host);
+        // The packages of another major version are installed before an upgrade, and a restart does not load them.
+        let running = host.services.patroni.as_ref().and_then(|fact| fact.present()?.major_version());
+        let version_of = |package: &String| package.strip_prefix("postgresql-")?.parse::<u32>().ok();
+        let is_other_version =
+            running.zip(self.packages.iter().find_map(version_of)).is_some_and(|(a, b)| a != b);
+        let loaded = if is_other_version { &[] } else { &self.packages[..] };
+        let overdue = update_restart_reason(loaded, member.and_then(postmaster_start_time), host);
         let manual_options = manual_start_options(self.server.as_ref(), host);
         let reason = manual_options.as_deref().map(RestartReason::StartOptions).or(overdue);
         let pending = (is_pending || reason.is_some()).then(|| ServiceAction::Restart.to_field(reason));

@@ -6,9 +6,12 @@ use serde::{Deserialize, Serialize};
 use crate::base::sql::identifier;
 use crate::component::postgres::psql::{PRODUCT, primary_facts, psql_script, require_fact};
 use crate::facts::services::postgres::{ExtensionFact, PostgresServer};
-use crate::facts::{Facts, Needs, View};
+use crate::facts::{Fact, Facts, Needs, View};
 use crate::playbook::resource::change::{ActualState, Change, Fields, fields};
 use crate::playbook::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
+
+/// The file that exists on each member while an online upgrade keeps a second copy of the data.
+pub(crate) const UPGRADE_STATE: &str = "/var/lib/hacluster/upgrade/state.json";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -31,6 +34,7 @@ impl ResourceKind for PostgresExtension {
 
     fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).extensions.insert(self.key());
+        needs.paths.insert(UPGRADE_STATE.to_owned());
     }
 
     fn desired_state(&self) -> Option<Fields> {
@@ -40,9 +44,11 @@ impl ResourceKind for PostgresExtension {
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         let found = primary_facts(host, &self.server)
             .and_then(|facts| require_fact(facts.extensions.get(&self.key()), &self.name));
+        // An update would make the other version's copy of an online upgrade unusable.
+        let can_update = host.paths.get(UPGRADE_STATE).and_then(Fact::present).is_none();
         let installed = |found: &ExtensionFact| {
             let ExtensionFact { version, package } = found;
-            let newer = package.as_ref().filter(|package| *package != version);
+            let newer = package.as_ref().filter(|package| can_update && *package != version);
             newer.map_or_else(|| "yes".to_owned(), |newer| format!("{version}, and its package is {newer}"))
         };
         found.map_or_else(
@@ -71,6 +77,10 @@ impl ResourceKind for PostgresExtension {
     /// `postgresql-17-pgvector` and `timescaledb-2-postgresql-17`.
     fn depends_on_package(&self, package: &str) -> bool {
         package.contains("postgresql-") || package.contains(&self.name)
+    }
+
+    fn routine_reason(&self, change: &Change) -> Option<&'static str> {
+        matches!(change, Change::Update(_)).then_some("because its package has a newer version")
     }
 
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {

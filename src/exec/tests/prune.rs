@@ -68,7 +68,7 @@ async fn orphans_are_removed_and_data_is_kept_until_destroy_is_allowed() {
         plan.retained_orphans().map(|(host, label, why)| format!("{host} {label} {why}")).collect();
     stays.sort();
     assert_eq!(stays.len(), 2, "{stays:?}");
-    assert!(stays[0].starts_with("n1 directory:/hac-test-root/data it holds data"), "{stays:?}");
+    assert!(stays[0].starts_with("n1 directory:/hac-test-root/data it is a data directory"), "{stays:?}");
     lab.recorder.0.lock().unwrap().clear();
     let summary = lab.run().await.unwrap();
     assert_eq!((summary.changed, summary.failed.len(), summary.unconverged.len()), (6, 0, 0), "{summary:?}");

@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 
 use crate::inventory::host::Host;
 use crate::inventory::tables::{DeclaredTable, Tables};
-use crate::inventory::value::volume::{Volume, VolumeKind};
+use crate::inventory::value::volume::{Volume, VolumeKind, is_system_path};
 
 /// The first default `node_port`. The defaults end below the `NodePort` and ephemeral port ranges.
 const FIRST_DEFAULT_PORT: u16 = 20_000;
@@ -75,6 +75,10 @@ impl<'t> DockerApp<'t> {
         variables["node_port"] = json!(self.node_port());
         variables["nodes"] =
             nodes.map(|host| json!({ "name": host.name, "address": host.address })).collect();
+        let writable = self.volumes().map(|(_, volume)| volume).filter(|volume| !volume.is_read_only);
+        let writable = writable
+            .filter(|volume| volume.kind == VolumeKind::Directory && !is_system_path(volume.source.as_ref()));
+        variables["writable_directories"] = writable.map(|volume| volume.source).collect();
         if !self.is_on_nomad {
             self.add_volumes(&mut variables);
         }

@@ -1,5 +1,7 @@
 //! The source of a container's volume: a name, a directory of the node or an NFS export, optionally with `:ro`.
 
+use std::path::Path;
+
 use serde::Serialize;
 
 use super::characters::{check_characters, quoted};
@@ -43,6 +45,16 @@ impl<'t> Volume<'t> {
             VolumeKind::Export => !self.source.contains("://"),
         }
     }
+}
+
+/// Mounts of these paths hold no data of a container. `hacluster-compose` has the same list.
+const SYSTEM_PATHS: &str = "/dev /proc /run /sys /tmp /var/run /var/lib/docker /lib/modules \
+    /etc/localtime /etc/timezone /etc/hosts /etc/resolv.conf /etc/machine-id";
+
+/// Returns whether a writable mount of `path` is known to need no backup.
+pub(crate) fn is_system_path(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "sock")
+        || SYSTEM_PATHS.split(' ').any(|outer| path.starts_with(outer))
 }
 
 /// The text of a valid [`Volume`].

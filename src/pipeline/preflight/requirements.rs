@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
+use crate::component::postgres::extension::UPGRADE_STATE;
 use crate::component::postgres::server_certificate::{self, ServerCertificate};
 use crate::connection::ssh_host;
 use crate::facts::Needs;
@@ -19,9 +20,6 @@ use crate::playbook::resource::{Change, Kind};
 use crate::project::cluster::Cluster;
 use crate::report::problems::format_location;
 use crate::workspace::Workspace;
-
-/// The file that a member has for as long as an online upgrade keeps a copy for another version.
-const UPGRADE_STATE: &str = "/var/lib/hacluster/upgrade/state.json";
 
 /// Returns the requirements that no `apply` could satisfy.
 pub(crate) fn unmet_requirements(workspace: &Workspace, observed: &ObservedState) -> Vec<Problem> {

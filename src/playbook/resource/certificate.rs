@@ -130,6 +130,12 @@ impl ResourceKind for Certificate {
         needs.add_path(&self.key);
     }
 
+    fn routine_reason(&self, change: &Change) -> Option<&'static str> {
+        let is_renewal =
+            matches!(change, Change::Update(fields) if fields.iter().all(|field| field.name == "valid"));
+        is_renewal.then_some("because it is due for renewal")
+    }
+
     fn desired_state(&self) -> Option<Fields> {
         let leaf = self.leaf_spec();
         let mut want = fields([

@@ -114,7 +114,7 @@ impl Removable for Directory {
             return RemovalPolicy::InStage(RemovalStage::Directories);
         }
         let lost = self.path.clone();
-        RemovalPolicy::WithData { stage: RemovalStage::Directories, why: "it holds data", lost }
+        RemovalPolicy::WithData { stage: RemovalStage::Directories, why: "it is a data directory", lost }
     }
 
     fn state_to_remove(&self, host: &Facts, _cluster: &View) -> Option<ActualState> {

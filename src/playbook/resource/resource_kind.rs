@@ -118,6 +118,11 @@ pub trait ResourceKind: Removable {
         true
     }
 
+    /// Returns the reason for a change that neither an edit on the host nor one of the inventory has caused.
+    fn routine_reason(&self, _change: &Change) -> Option<&'static str> {
+        None
+    }
+
     /// Returns whether any difference in this resource counts as drift, because no change to the
     /// inventory could have caused it.
     fn is_always_drift(&self) -> bool {

@@ -172,8 +172,13 @@ pub fn is_heavy(drill: &Drill) -> bool {
         || MONITORED.iter().copied().flatten().any(|other| other.name == drill.name)
 }
 
-const MONITORED: &[&[Drill]] =
-    &[data_stores::MONITORED, monitoring::DRILLS, telemetry::DRILLS, vip_provider::DRILLS];
+const MONITORED: &[&[Drill]] = &[
+    data_stores::MONITORED,
+    online_upgrade::MONITORED,
+    monitoring::DRILLS,
+    telemetry::DRILLS,
+    vip_provider::DRILLS,
+];
 
 /// The first installation comes first, because the next drills can use its cluster. No other `apply` may come
 /// between it and the check for idempotence.

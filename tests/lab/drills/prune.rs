@@ -138,7 +138,7 @@ fn check_removal(stage: &mut Stage) -> Result<f64> {
         "- package:libjq1, on node2, node3, nas",
         ". package:sudo will be left in place and no longer managed, on all 4 nodes (the resource existed before hacluster managed it)",
         "node1 keeps package:libjq1 (no longer declared): its removal would also remove jq",
-        "it holds data; `apply --allow-destroy` removes it",
+        "it is a data directory; `apply --allow-destroy` removes it",
         &format!(". file:{FOREIGN_FILE} will be left in place and no longer managed, on node3"),
     ] {
         ensure!(planned.stdout.contains(expected), "no '{expected}' in {}", planned.describe());

@@ -133,15 +133,20 @@ fn json_outputs(stage: &mut Stage) -> Result<Vec<(&'static str, String)>> {
     Ok(outputs)
 }
 
-/// Runs `work` with the program of an earlier release, which is built on first use.
+/// Returns the program of an earlier release, which is built on first use.
+pub(super) fn released_program(release: &str) -> Result<PathBuf> {
+    let script = repository_root().join("tests/compat/build-release");
+    let built = TimedCommand::new(seconds(1800), [script.as_os_str(), release.as_ref()]).run()?.ok()?;
+    Ok(built.stdout.trim().into())
+}
+
+/// Runs `work` with the program of an earlier release.
 pub(super) fn with_release<T>(
     stage: &mut Stage,
     release: &str,
     work: impl FnOnce(&mut Stage) -> Result<T>,
 ) -> Result<T> {
-    let script = repository_root().join("tests/compat/build-release");
-    let built = TimedCommand::new(seconds(1800), [script.as_os_str(), release.as_ref()]).run()?.ok()?;
-    let current = stage.workdir.use_program(built.stdout.trim().into());
+    let current = stage.workdir.use_program(released_program(release)?);
     let result = work(stage);
     stage.workdir.use_program(current);
     result

@@ -10,6 +10,12 @@ from . import checks
 from .response import respond, source
 from .states import recorded_states
 
+# A crash or a new data directory resets all statistics, including those of the archiver.
+STATISTICS_START = """
+select extract(epoch from greatest(stats_reset, (select max(stats_reset) from pg_stat_database))) started
+from pg_stat_archiver
+"""
+
 
 def inspect(server: Server, since: float) -> Json:
     is_primary, findings, statements = server.is_primary(), [], None
@@ -23,7 +29,7 @@ def inspect(server: Server, since: float) -> Json:
                 findings.append(row | texts | {"kind": kind, "database": row.get("database") or database})
     with source("pg_stat_statements"):
         statements = recorder_statements.during(server, since)
-    started = server.query("select extract(epoch from pg_postmaster_start_time()) started")[0]
+    started = server.query(STATISTICS_START)[0]
     return {"is_primary": is_primary, "findings": findings, "statements": statements} | started
 
 

@@ -3,13 +3,18 @@
 The queries read only catalogs and statistics. Sizes come from `relpages`, because measuring a relation locks it.
 """
 
+# Ending these sessions would abort a backup, an import or an upgrade.
+MAINTENANCE = "'^(pgBackRest|pg_dump|pg_restore|hacluster)'"
+# Ending a session that waits for a standby publishes a commit that a failover can still lose.
 SESSIONS = {
-    "blocked_session": """
+    "blocked_session": f"""
 select format('session %s', waiter.pid) subject, waiter.datname "database", waiter.query, holder.query blocking_query,
   format('blocked by %s; its statement started %s ago',
     coalesce('session ' || holder.pid || ' (' || concat_ws(', ', holder.usename, holder.state) || ')',
       'a prepared transaction'), date_trunc('second', now() - waiter.query_start)) evidence,
-  case when holder.backend_type = 'client backend' then format('SELECT pg_terminate_backend(%s);', holder.pid)
+  case when holder.wait_event = 'SyncRep' then '-- the commit waits for a standby; see `hacluster status`'
+    when holder.application_name ~ {MAINTENANCE} then '-- wait for the backup, import or upgrade that holds the lock'
+    when holder.backend_type = 'client backend' then format('SELECT pg_terminate_backend(%s);', holder.pid)
     else format('SELECT pg_cancel_backend(%s);', waiter.pid) end "sql"
 from pg_stat_activity waiter cross join unnest(pg_blocking_pids(waiter.pid)) blocker
 left join pg_stat_activity holder on holder.pid = blocker
@@ -17,15 +22,17 @@ where waiter.wait_event_type = 'Lock' and waiter.query_start < now() - interval 
 -- Sessions in the same queue also block each other, but only the head of the chain is the cause.
 order by holder.wait_event_type is not distinct from 'Lock', waiter.query_start limit 20
 """,
-    "long_transaction": """
+    "long_transaction": f"""
 select format('session %s', pid) subject, datname "database", query,
   format('open for %s (%s, %s)', date_trunc('second', now() - xact_start), usename, state) evidence,
   format('SELECT pg_terminate_backend(%s);', pid) "sql"
 from pg_stat_activity where backend_type = 'client backend' and xact_start < now() - interval '1min'
-  and wait_event_type is distinct from 'Lock' and application_name !~ '^(pgBackRest|pg_dump)'
+  and wait_event_type is distinct from 'Lock' and wait_event is distinct from 'SyncRep'
+  and application_name !~ {MAINTENANCE}
 union all
 select format('prepared transaction %s', transaction), "database", null,
-  format('prepared %s ago', date_trunc('second', now() - prepared)), format('ROLLBACK PREPARED %L;', gid)
+  format('prepared %s ago', date_trunc('second', now() - prepared)),
+  format('-- let the transaction manager resolve %s: it may have committed the other branches', to_json(gid))
 from pg_prepared_xacts where prepared < now() - interval '1min' and not pg_is_in_recovery()
 """,
 }

@@ -17,7 +17,7 @@ from typing import Any
 from host_agent.process import AgentError, Json, raise_if_cancelled
 
 from .instance import SESSION_OPTIONS
-from .masking import Column, hash_lengths, spread
+from .masking import DIGITS, Column, hash_lengths, spread
 from .server import RecoveryServer
 
 # In Base64, a piece must fit into the transport's lines of 1 MiB.
@@ -41,6 +41,11 @@ from pg_constraint, unnest(conkey, confkey) k (own, referenced), pg_attribute a,
 where contype = 'f' and (a.attrelid, a.attnum, b.attrelid, b.attnum) = (conrelid, own, confrelid, referenced)
 union all select inhrelid::regclass::text, attname, inhparent::regclass::text, attname
 from pg_inherits join pg_attribute on attrelid = inhparent
+"""
+UNIQUE_KEYS = """
+select indrelid::regclass::text, array_agg(attname), coalesce(pg_get_expr(indpred, indrelid), 'true')
+from pg_index join pg_attribute on attrelid = indrelid and attnum = any(indkey[0:indnkeyatts - 1])
+where indisunique and indexprs is null group by indexrelid, 1, 3
 """
 ROLES = """
 select rolname from pg_roles where rolname !~ '^pg_' and oid in (select refobjid from pg_shdepend
@@ -91,6 +96,9 @@ class MaskedExport:
         links = [(columns[one], columns[other]) for one, other in pairs if one in columns and other in columns]
         methods = spread({self._find(name, columns): method for name, method in rules.items()}, links)
         digits = hash_lengths(list(columns.values()), links)
+        for table, names, condition in self._rows(UNIQUE_KEYS):
+            key = [columns[table, name] for name in names if (table, name) in columns]
+            self._require_unique(key, condition, methods, digits)
         tables: dict[str, list[Column]] = {}
         for column in columns.values():
             if column.has_rows and not column.is_generated:
@@ -109,6 +117,19 @@ class MaskedExport:
             "roles": self._names(ROLES),
             "extensions": extensions,
         }
+
+    def _require_unique(
+        self, key: list[Column], condition: str, methods: dict[Column, str], digits: dict[Column, int]
+    ) -> None:
+        """Fails if a short hash gives two rows the same unique key, whose index the copy could then not build."""
+        short = next((column for column in key if methods.get(column) == "hash" and digits[column] < DIGITS), None)
+        if short is None:
+            return
+        values = ", ".join(f"({one.masked(methods.get(one, 'keep'), self.key, digits[one])})::text" for one in key)
+        rows = f"from only {short.table} where ({condition}) and row({values}) is not null"
+        if self._query(f"select count(*) > count(distinct row({values})) {rows}") == "t":
+            message = f"{short} is unique, but a hash of {digits[short]} digits gives some rows the same value"
+            raise AgentError(message, f'use "keep", or widen the column to {DIGITS} characters')
 
     def _find(self, name: str, columns: dict[tuple[str, str], Column]) -> Column:
         parts = self._rows(f"select quote_ident(part), part from unnest(parse_ident({literal(name)})) part")

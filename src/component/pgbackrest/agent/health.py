@@ -1,8 +1,10 @@
 """Prints what `status` needs to decide whether the current timeline is restorable."""
 
 import contextlib
+import dataclasses
 import json
 import re
+from pathlib import Path
 
 from host_agent.process import AgentError, Json
 
@@ -29,8 +31,10 @@ def first_needed_log(info: Json, timeline: int, history: str) -> str:
 
 def report(instance: Instance) -> Json:
     # The query fails on a standby, which has nothing to report.
-    position = "select pg_walfile_name(pg_current_wal_lsn()), system_identifier from pg_control_system()"
-    current, system_id = instance.query(position).split("|")
+    fields = "pg_walfile_name(pg_current_wal_lsn()), system_identifier, current_setting('data_directory')"
+    current, system_id, data = instance.query(f"select {fields} from pg_control_system()").split("|", 2)
+    # Before a major upgrade, the inventory already names the next version's directory.
+    instance = dataclasses.replace(instance, data=Path(data))
     # Read before the repository is listed: every earlier segment must be there.
     horizon = min([current, *instance.unarchived_segments()], key=lambda name: name[8:])
     timeline = int(current[:8], 16)

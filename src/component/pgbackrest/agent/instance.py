@@ -13,6 +13,7 @@ SOCKETS = "/var/run/postgresql"
 UPGRADE_STATE = Path("/var/lib/hacluster/upgrade/state.json")
 # Settings of a role or database must not block the agent's own statements.
 SESSION_OPTIONS = "-c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=0"
+SESSION_OPTIONS += " -c pg_stat_statements.track=none"
 ARCHIVE_STALL_SECONDS = 20
 
 

@@ -7,12 +7,17 @@ from host_agent.process import AgentError
 
 DIGITS = 16
 DOMAIN = "@example.org"
+PERSON = "user|customer|person|people|employee|contact|member|patient|account|client|author|student|guest|subscriber"
 PERSONAL_NAME = re.compile(
-    r"(^|_)(e?mail|(first|last|full|middle|given|family|sur|nick|user|display)_?name|phone|telephone|mobile|fax"
-    r"|address|street|zip|post(al)?_?code|birth\w*|dob|ssn|passport|iban|card|tax_?id|password|secret|token"
-    r"|ip|latitude|longitude)($|_|\d)"
+    r"(^|_)((first|last|full|middle|given|family|maiden|fore|sur|nick|display|real|legal|f|l|shipping|billing|delivery"
+    rf"|recipient|sender|buyer|owner|(card|account)?holder|{PERSON})_?name"
+    r"|(e?mail|ip|home|billing|shipping|street)?addr(ess)?(es|line)?|e?mail|street|city|zip_?(code)?|post(al)?_?code"
+    r"|((tele|cell|mobile)?phone|tel|mobile|fax|passport|(credit)?card|social_?security)(no|num|number)?"
+    r"|(account|routing|licen[cs]e|insurance|vat)_?(no|num|number)|(dateof)?birth\w*|dob|ssn|iban|cvv|salary"
+    r"|(tax|national)_?id|pass(word|wd|phrase)(hash)?|pwd|secret|(access|refresh|auth)?token|credential|t?otp"
+    r"|(api|access|private|secret|session)_?key|ip|latitude|longitude|lat|lng|lon)s?($|_|\d)"
 )
-PERSONAL_TABLE = re.compile(r"user|customer|person|people|employee|contact|member|patient|account|client")
+PERSONAL_TABLE = re.compile(PERSON)
 # The values of `clear` for a column that cannot be null, by the name or else by the category of its type.
 EMPTY_VALUES = {
     **dict.fromkeys(["json", "jsonb", "A"], "{}"),
@@ -46,8 +51,10 @@ class Column:
         if self.is_generated or self.is_inherited or self.category == "B" or name.endswith(("_at", "_count")):
             return False
         is_name = name == "name" and bool(PERSONAL_TABLE.search(self.table.lower()))
-        is_key = name.endswith("_id") and "tax" not in name
-        return is_name or self.category == "I" or (not is_key and bool(PERSONAL_NAME.search(name)))
+        is_key = name.endswith("_id") and not name.endswith(("tax_id", "national_id"))
+        # A search vector has the words of other columns, which can be in another table.
+        is_personal_type = self.category == "I" or self.type == "tsvector"
+        return is_name or is_personal_type or (not is_key and bool(PERSONAL_NAME.search(name)))
 
     def masked(self, method: str, key: str, digits: int) -> str:
         """Returns the expression for the column's masked value. Equal values give equal results in all columns."""

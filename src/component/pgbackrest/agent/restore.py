@@ -109,9 +109,15 @@ class Restore:
         self.server.open_as_standby()
         return self.server.verify() | {"is_reached": True}
 
-    def serve_beside(self, port: int) -> None:
-        self._server().serve_beside(port)
+    def serve_beside(self, port: int, script: str) -> str:
+        """Leaves the copy running with `script`, which dumps a table from it. Returns the script's path."""
+        server = self._server()
+        server.serve_beside(port)
+        path = server.work / "dump-table"
+        path.write_text(f"export PGPORT={port} PATH={server.instance.program('')}:$PATH\n{script}")
+        path.chmod(0o644)
         self.server = None
+        return str(path)
 
     def plan_export(self, database: str, rules: dict[str, str]) -> Json:
         """Checks masking rules against the recovered data."""

@@ -26,7 +26,8 @@ pub(super) const PATRONI_MANAGED: [&str; 13] = [
 ];
 /// The settings that `initdb` writes to the file that becomes `postgresql.base.conf`. The flag is
 /// true if `initdb` takes the value from its environment.
-pub(super) const INITDB_SETTINGS: [(&str, bool); 13] = [
+pub(super) const INITDB_SETTINGS: [(&str, bool); 14] = [
+    ("autovacuum_worker_slots", false),
     ("datestyle", true),
     ("default_text_search_config", true),
     ("dynamic_shared_memory_type", false),

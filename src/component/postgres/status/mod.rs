@@ -1,12 +1,13 @@
 //! Reports replication slots in `status`: those whose consumer is lagging, and the logical slots
-//! that Patroni would drop. The submodules add the server certificate and the collation versions.
+//! that Patroni would drop. The submodules add the server certificate, the collation versions
+//! and the copy of an online upgrade.
 
 mod certificate;
 mod collations;
+mod upgrade_copy;
 
 use serde::Deserialize;
 
-use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::facts::Needs;
 use crate::facts::services::sql::{SqlQuery, SqlResult};
 use crate::inventory::{Host, Inventory};
@@ -31,11 +32,12 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
         needs.services.add_sql(&slots_query(inventory));
         certificate::add_needs(inventory, needs);
         collations::add_needs(inventory, needs);
+        upgrade_copy::add_needs(inventory, host, needs);
     }
 }
 
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
-    let (mut section, mut undeclared, mut has_upgrade_copy) = (StatusSection::default(), Vec::new(), false);
+    let (mut section, mut undeclared) = (StatusSection::default(), Vec::new());
     let is_declared = |name: &str| cluster.inventory.postgres.slot.iter().any(|slot| *slot.name == *name);
     let query = slots_query(cluster.inventory);
     for host in cluster.hosts_with_role("patroni") {
@@ -48,19 +50,13 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
                 section.findings.problems.extend(slot.lag_warning());
             }
             // A subscription creates its own `pg_` slots during the initial synchronization.
-            if slot.name.starts_with(UPGRADE_SLOT_PREFIX) {
-                has_upgrade_copy = true;
-            } else if slot.is_logical && !is_declared(&slot.name) && !slot.name.starts_with("pg_") {
+            let is_internal = slot.name.starts_with(UPGRADE_SLOT_PREFIX) || slot.name.starts_with("pg_");
+            if slot.is_logical && !is_declared(&slot.name) && !is_internal {
                 undeclared.push(slot.name);
             }
         }
     }
-    if has_upgrade_copy {
-        let text = static_message!(
-            "a copy for another major version receives all writes, until `{HACLUSTER} upgrade --discard`"
-        );
-        section.lines.push(("online upgrade", text.to_owned(), LineSeverity::Normal));
-    }
+    upgrade_copy::add_state(cluster, &mut section);
     if !undeclared.is_empty() {
         let names = undeclared.join(", ");
         let text = format!(

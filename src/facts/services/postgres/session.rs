@@ -12,7 +12,7 @@ pub(super) const SOCKET_DIR: &str = "/var/run/postgresql";
 const NO_LOGGING_OPTIONS: &str = "-c log_statement=none -c log_duration=off -c log_min_duration_statement=-1 \
                      -c log_min_duration_sample=-1 -c log_transaction_sample_rate=0 \
                      -c log_min_error_statement=panic -c track_activities=off \
-                     -c pg_stat_statements.track_utility=off -c client_min_messages=warning";
+                     -c pg_stat_statements.track=none -c client_min_messages=warning";
 /// The additional options for probes. The statement timeout is shorter than that of a probe
 /// section. TimescaleDB is not loaded, because it rejects all queries until the extension's version
 /// matches its package.

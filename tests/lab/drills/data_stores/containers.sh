@@ -178,7 +178,20 @@ move_with_backups() {
     eventually hacluster status
 }
 
+# Neither a migration nor a one-off container may write to a volume that has lost its data.
+guarded_migration() {
+    on node2 'systemctl stop app-shop && rm -r /srv/shop'
+    prints 1 'has lost that data' on node2 'hacluster-app run shop -i true'
+    edit '^worker = true' '&\nmigrate = ["sh", "-c", "echo >/data/migrated"]'
+    prints 1 'has lost that data' apply
+    on node2 'test ! -e /srv/shop'
+    follow 'data restore app-shop' apply
+    apply
+    has_app kept
+    in_app 'test -e /data/migrated'
+}
+
 (($#)) || set -- install files_changed volume_is_mapped anonymous_volume planned_move host_wiped volume_lost \
-    interrupted_restore host_lost both_nodes_wiped move_with_backups
+    interrupted_restore host_lost both_nodes_wiped move_with_backups guarded_migration
 run_phases "$@"
 echo "passed: ${HACLUSTER_LAB_PHASES:-$*}"

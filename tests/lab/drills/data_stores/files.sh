@@ -122,6 +122,14 @@ moved_store() {
     is_converged
 }
 
+renamed_path() {
+    edit '^\[notes\]' '&\npath = "/srv/renamed"'
+    hacluster apply --auto-approve --allow-destroy --on node3
+    prints 1 'has lost that data' hacluster data backup notes --on node3
+    eval "$(refusal --map hacluster data restore notes --on node3 --confirm cold) --confirm cold"
+    NOTES=/srv/renamed has_note node3 moving
+}
+
 changed_passphrase() {
     local cipher
     cipher=$(hacluster secrets get data_backup-cipher)
@@ -150,6 +158,7 @@ tls = false
 host = "node1"
 offsite = "yearly"
 $(bucket_table)
+prefix = "second"
 END
     sed -i '/^address = "192.168.15.10[23]"/a roles = ["-etcd", "-postgres", "-patroni", "-keepalived"]' data.toml
     apply
@@ -183,14 +192,15 @@ repository_emptied() {
     is_converged
 }
 
-# The off-site copy becomes the repository after the backup host is lost too.
+# The off-site copy returns to a backup host that has lost its repository, or becomes the repository.
 offsite_copy() {
-    # The bucket still has the repositories of the earlier phases.
-    prints 0 'from an earlier repository' on node1 'systemctl start pgbackrest-offsite || journalctl -u pgbackrest-offsite'
-    on node1 'systemctl reset-failed'
-    edit '^bucket = .*' '&\nprefix = "second"'
-    hacluster apply --auto-approve --no-diff --on node1
     on node1 'systemctl start pgbackrest-offsite'
+    on node1 'cd /srv/backups/postgres/data && cp redis/config notes/'
+    prints 0 'from an earlier repository' on node1 'systemctl start pgbackrest-offsite || journalctl -u pgbackrest-offsite'
+    on node1 'systemctl reset-failed && systemctl stop hacluster-data-server && rm -r /srv/backups/postgres/data'
+    wipe node2
+    follow 'data restore notes' apply
+    has_note node2 third
     wipe node2
     cp data.toml whole.toml
     sed -i '/^host = "node1"/d; s/^offsite = .*/repository = "s3"/' data.toml
@@ -217,6 +227,6 @@ sftp_repository() {
 }
 
 (($#)) || set -- install backups_added one_node_down one_node_wiped all_nodes_wiped running_redis_restored data_disk_lost interrupted_restore \
-    moved_store changed_passphrase backup_host repository_emptied offsite_copy sftp_repository
+    moved_store changed_passphrase renamed_path backup_host repository_emptied offsite_copy sftp_repository
 run_phases "$@"
 echo "passed: ${HACLUSTER_LAB_PHASES:-$*}"

@@ -16,15 +16,21 @@ commits = sorted((one for one in attempts if "row" in one), key=lambda one: one[
 old = [one for one in commits if one["timeline"] == commits[0]["timeline"]]
 new = [one for one in commits if one["timeline"] != commits[0]["timeline"]]
 takeover = new[0]["ended"] if new else math.inf
-late = [one for one in old if one["ended"] > takeover]
 # The fault follows the last commit within the clients' interval of 0.1 s.
 failure = max(one["ended"] for one in old if one["ended"] < takeover)
-pooled = [one for one in attempts if one["path"] == "pooler" and one["node"] != primary and one["began"] > failure + 0.1]
+received_late = [one for one in old if one["ended"] > takeover]
+# TCP repeats a response that the partition cut off, so a client on another node can receive it after the healing.
+delayed = [one for one in received_late if one["node"] != primary and one["began"] < failure + 0.1]
+late = [one for one in received_late if one not in delayed]
+pooled = [
+    one for one in attempts if one["path"] == "pooler" and one["node"] != primary and one["began"] > failure + 0.1
+]
 summary = {
     "commits": len(commits),
     "clients": len({(one["node"], one["path"]) for one in commits}),
     "timelines": len({one["timeline"] for one in commits}),
     "lost": len({one["row"] for one in commits} - set(sys.stdin.read().split())),
+    "delayed": len(delayed),
     "late": len(late),
     "late_and_new": sum(one["began"] > takeover for one in late),
     "downtime": next((round(one["ended"] - failure, 2) for one in new if one["path"] == "vip"), None),

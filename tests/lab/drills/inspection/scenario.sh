@@ -95,7 +95,7 @@ insights() {
     hacluster insights --since 1h --top 20 || :
     records query insights | expect 'any(.query == "select pg_sleep($1)" and .calls == 6 and (.nodes | length) == 3)'
     node=$(primary)
-    while read -r statement; do as_superuser "$node" "$statement"; done < <(jq -r '.[].sql' findings.json)
+    while read -r statement; do as_superuser "$node" "$statement"; done < <(jq -r '.[].sql | ltrimstr("-- only after a week of statistics: ")' findings.json)
     records finding insights | expect 'length == 0'
 }
 

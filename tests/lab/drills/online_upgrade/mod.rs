@@ -26,7 +26,26 @@ pub const DRILLS: &[Drill] = &[
         start_state: StartState::Fresh,
         modifies_hosts: true,
         expected: "no client error and no lost row without a VIP, with strict synchronous replication",
-        run: |stage| run(stage, "with_haproxy refusals through_haproxy"),
+        run: |stage| {
+            let released = super::releases::released_program("c5a994d0")?;
+            let directory = released.parent().ok_or("the release has no directory")?;
+            std::os::unix::fs::symlink(directory, stage.workdir.path("released"))
+                .map_err(|error| error.to_string())?;
+            run(stage, "with_haproxy refusals started_by_release through_haproxy discard")
+        },
+    },
+    Drill {
+        name: "upgrade-objects-17",
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Fresh,
+        modifies_hosts: true,
+        expected: "every kind of object reaches PostgreSQL 18 and returns; --link keeps a slot and a subscription",
+        run: |stage| {
+            scenario::download_and_run(stage, "online_upgrade", "", seconds(900))?;
+            let phases = "install_17 restore_tables remove_timescaledb online_from_17 add_replication link_from_17";
+            scenario::run(stage, "online_upgrade", phases, seconds(3600))
+        },
     },
     Drill {
         name: "online-upgrade-pause",
@@ -39,6 +58,21 @@ pub const DRILLS: &[Drill] = &[
         run: |stage| run(stage, "install_cluster refusals one_gigabyte five_gigabytes"),
     },
 ];
+
+pub const MONITORED: &[Drill] = &[Drill {
+    name: "upgrade-objects-15",
+    cases: &[],
+    tier: Tier::Full,
+    start_state: StartState::Fresh,
+    modifies_hosts: true,
+    expected: "every kind of object reaches PostgreSQL 17 and returns, with monitoring, after a failover during the copy",
+    run: |stage| {
+        scenario::download_and_run(stage, "online_upgrade", "", seconds(900))?;
+        let packages = super::monitoring::PACKAGES.split_whitespace();
+        stage.lab.run(seconds(600), &["packages"].into_iter().chain(packages).collect::<Vec<_>>())?;
+        run(stage, "install_15 lossy_objects failover_during_copy online_from_15 copy_from_15")
+    },
+}];
 
 const BEHAVIOR: &str = "install_cluster refusals interrupted_copy upgrade_online restore_both_sides go_back interrupted_switch schema_change \
     failover restore_old_version upgrade_with_links";

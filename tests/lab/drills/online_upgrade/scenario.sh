@@ -1,9 +1,14 @@
 # shellcheck shell=bash
-# Upgrades a cluster from PostgreSQL 15 to 17 and back, under load through PgBouncer. The arguments select phases.
+# Upgrades a cluster to another major version and back, under load through PgBouncer. The arguments select phases.
 here=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=tests/lab/drills/scenario_helpers.sh
 source "$here/../scenario_helpers.sh"
+# shellcheck source=tests/lab/drills/online_upgrade/packages.sh
+source "$here/packages.sh"
+# shellcheck source=tests/lab/drills/online_upgrade/every_kind.sh
+source "$here/every_kind.sh"
 
+[[ ${1:-} == download ]] || export HOME=$PWD
 export HACLUSTER_FILE=upgrade/cluster.toml
 CLIENT='host=192.168.15.200 port=6432 dbname=shop user=shop sslmode=require passfile=pgpass'
 [[ ${1:-} != with_haproxy ]] || CLIENT=${CLIENT/.200/.101}
@@ -12,11 +17,15 @@ trap 'touch stop' EXIT
 
 sql() { psql -wXAtq "$CLIENT" -v ON_ERROR_STOP=1 -c "$1"; }
 on() { lab enter "$1" runuser -u postgres -- psql -XAtq "${@:2}"; }
-primary() { if [[ $(on node1 -c 'select pg_is_in_recovery()') == f ]]; then echo node1; else echo node2; fi; }
+members() {
+    echo node1 node2
+    if grep -q '"nas"' "$HACLUSTER_FILE"; then echo nas; elif ! grep -q '"-patroni"' "$HACLUSTER_FILE"; then echo node3; fi
+}
+primary() { for member in $(members); do [[ $(on "$member" -c 'select pg_is_in_recovery()') != f ]] || echo "$member"; done; }
 replica() { if [[ $(primary) == node1 ]]; then echo node2; else echo node1; fi; }
 set_version() { sed -i "s/^version = .*/version = $1/" "$HACLUSTER_FILE"; }
 upgrade() { hacluster upgrade --confirm shop "$@" >&2; }
-runs_version() { [[ $(on node1 -c 'show server_version') == "$1".* && $(on node2 -c 'show server_version') == "$1".* ]]; }
+runs_version() { for member in $(members); do [[ $(on "$member" -c 'show server_version') == "$1".* ]] || return; done; }
 is_settled() { eventually hacluster status >/dev/null && is_converged; }
 
 start_writer() {
@@ -34,7 +43,7 @@ stop_writer() {
 
 has_all_rows() {
     local node
-    for node in node1 node2; do
+    for node in $(members); do
         [[ -z $(comm -23 <(sort acknowledged) <(on "$node" -d shop -c 'select id from orders' | sort)) ]] || return
     done
     [[ $(sql 'select (select sum(total) from counters) = count(*) from orders') == t ]]
@@ -46,7 +55,7 @@ switch_under_load() {
     size=$(sql "select pg_size_pretty(pg_database_size('shop'))")
     set_version "$1"
     start_writer
-    upgrade --online
+    upgrade --online 2>&1 | tee upgrade.log >&2
     stop_writer
     pause=$(awk '$1 == "ok" && $3 > most { most = $3 } END { print most }' writes)
     echo "to $1 with $size: $(grep -c ^ok writes) writes, longest $pause s"
@@ -54,6 +63,8 @@ switch_under_load() {
     runs_version "$1"
     eventually has_all_rows
     ((${pause%.*} < PAUSE_LIMIT))
+    grep -q 'which receives all writes' upgrade.log
+    if grep -q 'at a quiet time' upgrade.log; then apply >&2; fi
     is_settled
 }
 
@@ -62,11 +73,15 @@ install_cluster() {
     { cat "$here/cluster.toml" && echo '[ssh]' && grep -E '^(user|key|known_hosts) ' cluster.toml; } >"$HACLUSTER_FILE"
     [[ $CLIENT == *.200* ]] || use_haproxy
     apply
+    create_tables
+    on "$(primary)" -d 'Other one' -c 'create table "Odd name" (id int primary key); insert into "Odd name" values (1)'
+} >&2
+
+create_tables() {
     (umask 077 && echo "*:*:*:shop:$(hacluster output postgres.shop.password)" >pgpass)
     sql 'create table orders (id bigserial primary key, note text);
         create table counters as select generate_series(0, 3) as id, 0 as total;
         create table ballast (id bigserial primary key, filler text) with (fillfactor = 10)'
-    on "$(primary)" -d 'Other one' -c 'create table "Odd name" (id int primary key); insert into "Odd name" values (1)'
     : >acknowledged
 } >&2
 
@@ -216,6 +231,13 @@ use_haproxy() {
 }
 
 with_haproxy() { install_cluster; }
+
+# Release 0.3.0 makes the copy, and the next phase finishes its upgrade.
+started_by_release() {
+    local method=--online
+    PATH=$PWD/released:$PATH kill_upgrade_when grep -q replicating "$(lab root "$(primary)")/var/lib/hacluster/upgrade/state.json"
+    eventually prints 0 'receives all writes' hacluster status
+}
 
 through_haproxy() {
     switch_under_load 17

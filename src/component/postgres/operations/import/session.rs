@@ -26,8 +26,8 @@ use crate::workspace::Workspace;
 /// The agent's modules. Each module is listed after the modules that it imports.
 pub(crate) const MODULES: &[(&str, &str)] = python_modules!(
     "import_agent": "capabilities", "database", "servers", "catalog", "staging", "findings", "collations",
-    "omissions", "replicability", "roles", "settings", "assessment", "transfer", "comparison", "subscription",
-    "live_comparison", "replication", "coverage", "cutover", "script_load", "requests"
+    "omissions", "replicability", "object_kinds", "roles", "settings", "assessment", "transfer", "comparison",
+    "subscription", "live_comparison", "replication", "coverage", "cutover", "script_load", "requests"
 );
 
 pub(crate) struct ImportSession<'a> {

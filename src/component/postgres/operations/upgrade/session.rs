@@ -24,7 +24,8 @@ use crate::workspace::Workspace;
 
 /// Each module is listed after the modules that it imports.
 const MODULES: &[(&str, &str)] = python_modules!(
-    "upgrade_agent": "state", "server", "checks", "link", "conversion", "switch", "firewall", "member", "requests"
+    "upgrade_agent": "state", "server", "checks", "definitions", "link", "conversion", "switch", "firewall",
+    "member", "requests"
 );
 const AWAIT_PRIMARY: &str = "timeout 10 /usr/local/sbin/pgbouncer-pause while ''";
 const RESUME_POOL: &str = "systemctl stop pgbouncer-pause 2>/dev/null || :";
@@ -217,13 +218,14 @@ impl<'a> UpgradeSession<'a> {
         self.call_all("enter_phase", &json!({ "is_finished": false })).await
     }
 
-    /// Waits until the agents have cleaned up, and releases the lock.
-    pub(crate) async fn close(mut self) {
+    /// Waits until the agents have cleaned up, and returns the lock.
+    pub(crate) async fn close(mut self) -> LockedHosts {
         let first = self.agents.remove(&self.primary);
         for mut agent in first.into_iter().chain(self.agents.into_values()) {
             if let Some(warning) = agent.end().await {
                 self.ui.print_error(&format!("warning: {warning}"));
             }
         }
+        self.hosts
     }
 }

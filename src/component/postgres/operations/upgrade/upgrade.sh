@@ -43,13 +43,21 @@ upgrade_convert() (
     method=$1 old=$2 before=$3 work=$4 programs=$5 check=${6:-}
     cd "$work" || return 1
     set -- -D "$work/data" -E UTF8 --locale=C.UTF-8 -A peer
-    [ "$(upgrade_control "$before" "$old" 'Data page checksum version')" = 0 ] || set -- "$@" --data-checksums
+    if [ "$(upgrade_control "$before" "$old" 'Data page checksum version')" != 0 ]; then
+        set -- "$@" --data-checksums
+    elif [ "$(basename "${programs%/bin*}")" -ge 18 ]; then
+        set -- "$@" --no-data-checksums
+    fi
     if ! runuser -u postgres -- "$programs/initdb" "$@" >"$work/log" 2>&1; then
         tail -n 5 "$work/log" >&2
         return 1
     fi
-    # pg_upgrade loads the library of every extension, and some libraries must be preloaded.
-    runuser -u postgres -- sed -nE '/^(shared_preload_libraries|cron\.database_name) =/p' "$old/postgresql.conf" |
+    # pg_upgrade loads the library of every extension, and some libraries must be preloaded. It also
+    # creates the logical slots, and a replication origin for each subscription.
+    kept='shared_preload_libraries|cron\.database_name|wal_level|max_replication_slots|max_locks_per_transaction'
+    origins=
+    [ "$(basename "${programs%/bin*}")" -lt 18 ] || origins='s/^max_replication_slots =/max_active_replication_origins =/p'
+    runuser -u postgres -- sed -nE "/^($kept) =/p; $origins" "$old/postgresql.conf" |
         runuser -u postgres -- tee "$work/data/postgresql.auto.conf" >/dev/null
     set -- -b "$before" -B "$programs" -d "$old" -D "$work/data" -U postgres
     [ "$method" = copy ] || set -- "$@" --link
@@ -57,6 +65,7 @@ upgrade_convert() (
         # pg_upgrade lists the incompatible objects in separate files.
         tail -n 12 "$work/log" >&2
         find "$work/data" -name '*.txt' -exec head -n 20 {} + >&2
+        find "$work" -name 'pg_upgrade_dump_*.log' -exec grep -h '^pg_[a-z]*: error' {} + >&2
         return 1
     fi
     runuser -u postgres -- truncate -s 0 "$work/data/postgresql.auto.conf"

@@ -11,15 +11,14 @@ from .catalog import (
     DatabaseProperties,
     Relation,
     abbreviate,
-    has_large_objects,
     names_where,
     referenced_roles,
 )
 from .collations import check_collation_versions, read_collations
 from .database import Session, SqlError
 from .findings import Findings
+from .object_kinds import ObjectAssessment, Route
 from .omissions import check_omissions
-from .replicability import check_keys, check_triggers
 from .roles import check_attributes, check_memberships, check_superuser_objects
 from .servers import Source
 from .settings import check_database_settings, check_server_settings, read_defaults
@@ -55,12 +54,14 @@ class Report(Findings):
 def check_behavior(
     findings: Findings, source: Source, session: Session, staging: Staging, contents: Contents, *, is_replicated: bool
 ) -> None:
-    """Warns about the differences that a comparison of rows does not show."""
+    """Finds the differences that a comparison of rows does not show."""
     record, admin, needed = staging.record, staging.cluster.admin, referenced_roles(session)
     check_memberships(findings, session, admin, needed)
     check_attributes(findings, session, admin, needed, record.excluded_schemas)
     check_server_settings(findings, source, staging)
-    check_omissions(findings, session, record, contents, is_replicated=is_replicated)
+    check_omissions(findings, session, record, is_replicated=is_replicated)
+    route = Route("replicate" if is_replicated else "dump", admin.version, record.id)
+    ObjectAssessment(findings, session, route).check_database(contents)
 
 
 def review_before_cutover(source: Source, session: Session, staging: Staging, contents: Contents) -> list[str]:
@@ -68,7 +69,9 @@ def review_before_cutover(source: Source, session: Session, staging: Staging, co
     findings = Findings()
     check_behavior(findings, source, session, staging, contents, is_replicated=True)
     check_database_settings(findings, session, staging)
-    check_triggers(findings, session, contents.logged_tables)
+    for error in findings.errors:
+        if error["check"] == "unsupported":
+            raise AgentError(error["message"], error["hint"])
     return findings.as_lines()
 
 
@@ -232,10 +235,6 @@ class Assessment:
         tables = self.contents.logged_tables
         if names := self.names_where(tables, "not pg_has_role(relowner, 'usage')"):
             self.error("ownership", f"the source user does not own {names}", "grant the owners' roles to the user")
-        check_keys(self.report, self.session, tables)
-        check_triggers(self.report, self.session, tables)
-        if has_large_objects(self.session):
-            self.error("large_objects", "large objects cannot be replicated", "use `hacluster import dump`")
 
     def run(self, members: dict[str, Json], is_replicated: bool) -> Report:
         self.check_destination()

@@ -28,7 +28,7 @@ NETWORK_TIMEOUTS = {
 CLUSTER_SETTINGS = """
 set log_statement = none; set log_min_duration_statement = -1; set log_min_duration_sample = -1;
 set log_transaction_sample_rate = 0; set log_min_error_statement = panic; set track_activities = off;
-set pg_stat_statements.track_utility = off; set pgaudit.log = none; set session_replication_role = replica
+set pg_stat_statements.track = none; set pgaudit.log = none; set session_replication_role = replica
 """
 
 

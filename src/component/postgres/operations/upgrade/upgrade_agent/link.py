@@ -1,31 +1,25 @@
 """The logical replication of all databases from the live server to the spare one."""
 
 import hashlib
+import json
 
 from psycopg2.extensions import make_dsn
 
 from agent.instance import SOCKETS
+from hacluster_node import write_durably
 from host_agent.process import AgentError, Progress, wait_until
-from import_agent.catalog import Contents, abbreviate, has_large_objects
-from import_agent.coverage import SCHEMA_VERSIONS
-from import_agent.database import Session, identifier, literal
+from import_agent.catalog import Contents, abbreviate
+from import_agent.database import SESSION_SETTINGS, Session, identifier, literal
 from import_agent.live_comparison import LiveComparison
 from import_agent.subscription import Subscription
 
+from .definitions import ALL_KINDS, PREFIX, SERVER_DEFINITIONS, database_definitions
 from .server import UNIT, Server
+from .state import WORK
 
-PREFIX = "hacluster_upgrade_"
 COPY_SLOT = f"{PREFIX}copy"
 RESTART_HINT = "`hacluster upgrade --discard` removes the copy, which is no longer usable"
 PASSWORDS = "select rolname, rolpassword from pg_authid"
-# Passwords are left out, because the switch copies them.
-SERVER_DEFINITIONS = """
-select 'roles', md5(string_agg(r::text, '' order by oid)) from pg_roles r
-union all select 'role memberships', md5(string_agg(m::text, '' order by m::text)) from pg_auth_members m
-union all select 'session defaults', md5(string_agg(s::text, '' order by s::text)) from pg_db_role_setting s
-union all select 'databases', md5(string_agg(row(oid, datname, datdba, datconnlimit, datacl)::text, '' order by oid))
-    from pg_database
-"""
 
 
 def link_name(publisher: int, database: str) -> str:
@@ -88,17 +82,29 @@ class Link:
         self.databases = [DatabaseLink(publisher, subscriber, name) for name in publisher.databases()]
         self.replicated = [link for link in self.databases if link.contents.logged_tables]
 
-    def read_definitions(self) -> dict[str, str]:
+    def _definition_queries(self, has_all_kinds: bool) -> list[tuple[Session, str]]:
+        return [(self.publisher.admin, SERVER_DEFINITIONS)] + [
+            (link.source, database_definitions(self.publisher.version, link.name, has_all_kinds))
+            for link in self.databases
+        ]
+
+    def read_definitions(self, has_all_kinds: bool = True) -> dict[str, str]:
         """Returns hashes of the publisher's objects whose changes are not replicated."""
-        hashes: dict[str, str] = dict(self.publisher.admin.query(SERVER_DEFINITIONS))
-        for link in self.databases:
-            versions = link.source.query(SCHEMA_VERSIONS, [], link.name)
-            hashes |= {f"{name} in {link.database}": str(version) for name, version in versions}
-            hashes[f"large objects in {link.database}"] = str(has_large_objects(link.source))
-        return hashes
+        queries = self._definition_queries(has_all_kinds)
+        return {name: digest for session, query in queries for name, digest in session.query(query)}
+
+    def save_queries(self, definitions: dict[str, str]) -> None:
+        """Lets `status` repeat `require_unchanged` without this agent."""
+        queries = self._definition_queries(ALL_KINDS in definitions)
+        record = {
+            "queries": [(session.connection.info.dbname, [SESSION_SETTINGS, query]) for session, query in queries],
+            "slots": [link.name for link in self.replicated],
+        }
+        write_durably(WORK / f"queries-{self.publisher.version}.json", json.dumps(record))
 
     def require_unchanged(self, definitions: dict[str, str]) -> None:
-        if changed := sorted({name for name, _ in set(definitions.items()) ^ set(self.read_definitions().items())}):
+        current = self.read_definitions(ALL_KINDS in definitions)
+        if changed := sorted({name for name, _ in definitions.items() ^ current.items()}):
             version = self.subscriber.version
             raise AgentError(f"PostgreSQL {version} lacks the later changes to {abbreviate(changed)}", RESTART_HINT)
 

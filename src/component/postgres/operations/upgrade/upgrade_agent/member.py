@@ -14,7 +14,8 @@ from host_agent.process import AgentError, Json, Progress, execute, run, shielde
 from host_agent.protocol import send
 
 from .conversion import base_backup, replication_conninfo, work_directory
-from .link import PREFIX, remove_publications
+from .definitions import PREFIX
+from .link import remove_publications
 from .server import UNIT, Server, spare_log
 from .state import WORK, State
 from .switch import accepts_clients
@@ -29,6 +30,7 @@ NEEDED_MEBIBYTES = """
 select (select sum(pg_database_size(oid)) * 1.1 / 1048576 from pg_database)::bigint + sum(setting::int)
 from pg_settings where name in ('max_wal_size', 'max_slot_wal_keep_size')
 """
+ENCRYPTION = Path("/etc/hacluster-encryption/settings")
 IS_STREAMING = "select count(*) from pg_stat_wal_receiver where status = 'streaming' and received_tli > 0"
 
 
@@ -78,6 +80,14 @@ class Member:
             "is_healthy": accepts_clients(live),
             "state": self.state and dataclasses.asdict(self.state) | {"spare": self.spare().version},
         }
+
+    def check_encryption(self) -> None:
+        """Checks that the inventory's data directory is on the encrypted volume, if the node has one."""
+        live, target = self.live().data, Path(self.wanted_data)
+        current, new = (next(filter(Path.exists, path.parents)).stat().st_dev for path in (live, target))
+        if ENCRYPTION.exists() and new != current and not self.state:
+            hint = f'set data = "{live.parent}/data-{self.wanted}" in [postgres]'
+            raise AgentError(f"{target} is not on the encrypted volume", hint)
 
     def check_directory(self) -> None:
         """Checks that the inventory's data directory is that of the existing copy, or can take a new one."""
@@ -164,20 +174,19 @@ class Member:
 
     def discard(self) -> None:
         """Deletes the spare data, and ends the replication to it."""
-        if self.state is None:
-            return
         if self._is_superseded():
             raise AgentError("the switch is unfinished", "finish it with `hacluster upgrade --online`")
         with shielded():
             stop_unit(UNIT)
-            live, spare = self.live(), self.spare()
-            # Otherwise, Patroni drops the slots when it no longer ignores them.
-            if accepts_clients(live):
+            # After a failover during the copy, the publications are on a member without a record.
+            # If the server is down, Patroni drops the slots when it no longer ignores them.
+            if accepts_clients(live := self.live()):
                 remove_publications(live)
-            if self.name == (self.patroni.cluster()["leader"] or self.state.primary):
+            if self.name == (self.patroni.cluster()["leader"] or (self.state and self.state.primary)):
                 self.patroni.ignore_slots(PREFIX, [])
-            for directory in (spare.data, work_directory(spare.data), WORK):
-                remove_tree(directory)
+            if self.state:
+                for directory in (self.spare().data, work_directory(self.spare().data), WORK):
+                    remove_tree(directory)
             self.state = None
 
     def clean_up(self, is_connected: bool) -> str | None:

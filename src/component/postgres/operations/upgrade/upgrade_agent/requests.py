@@ -7,15 +7,17 @@ import json
 from agent.server import stop_unit
 from host_agent.process import AgentError, Json, run, shielded, wait_until
 from host_agent.protocol import serve
+from import_agent.object_kinds import Route
 
 from . import firewall
 from .checks import check_server
 from .conversion import convert
-from .link import COPY_SLOT, PREFIX, RESTART_HINT, Link, link_name, remove_publications, remove_subscriptions
+from .definitions import PREFIX
+from .link import COPY_SLOT, RESTART_HINT, Link, link_name, remove_publications, remove_subscriptions
 from .member import Member, slot_name
-from .server import FOREVER, UNIT, Server
+from .server import UNIT, Server
 from .state import State
-from .switch import VIP_HOLD, Switch, is_vip_held, remove_drop_in
+from .switch import VIP_HOLD, Switch, accepts_clients, is_vip_held, remove_drop_in
 
 REPLICA_LAG_BYTES = 16 << 20
 CAUGHT_UP = "select application_name from pg_stat_replication where pg_current_wal_lsn() - replay_lsn < %s"
@@ -38,10 +40,9 @@ class Requests(Member):
         assert self.link is not None
         return self.link
 
-    def assess(self) -> Json:
-        live = self.live()
-        is_strict = json.loads(live.read("patroni.dynamic.json")).get("synchronous_mode_strict", False)
-        return dataclasses.asdict(check_server(live, is_strict))
+    def assess(self, is_online: bool, has_replicas: bool) -> Json:
+        route = Route("online" if is_online else "offline", self.wanted, PREFIX, has_replicas)
+        return dataclasses.asdict(check_server(self.live(), route, self.state is not None))
 
     def copy(self, script: str) -> None:
         """Creates the spare server and starts the replication to it. `script` has the functions for pg_upgrade."""
@@ -58,8 +59,9 @@ class Requests(Member):
             database.subscribe(start)
         link.close()
         self.progress("collecting planner statistics")
-        analyze = [spare.program("vacuumdb"), "--all", "--analyze-only", "--quiet", f"--port={spare.port}"]
-        run(analyze, postgres=True, timeout=FOREVER)
+        for name in spare.databases():
+            with spare.connect(name) as session:
+                session.query("analyze")  # Unlike vacuumdb, this includes partitioned tables.
         state.phase = "replicating"
         state.save()
 
@@ -80,15 +82,28 @@ class Requests(Member):
         processes = int(live.admin.value("show max_worker_processes")) + workers
         spare.start_as_spare({"max_logical_replication_workers": str(workers), "max_worker_processes": str(processes)})
 
-    def verify(self) -> int:
-        """Proves that the spare server has all data, and returns the number of compared tables."""
+    def _resume(self) -> Link:
         live, spare = self.live(), self.spare()
-        self.link = Link(live, spare)
-        self.link.require_unchanged(self._state().definitions[str(live.version)])
+        self.link, definitions = Link(live, spare), self._state().definitions[str(live.version)]
+        self.link.save_queries(definitions)
+        self.link.require_unchanged(definitions)
         if not spare.pid:
             self._start_spare(live, spare)
         self.link.resume()
-        return self.link.compare(self.progress)
+        return self.link
+
+    def verify(self) -> int:
+        """Proves that the spare server has all data, and returns the number of compared tables."""
+        return self._resume().compare(self.progress)
+
+    def check_rollback(self) -> None:
+        """Fails unless the spare server has the live one's definitions and latest commit. Starts it if necessary."""
+        if (primary := self.state and self.state.primary) != self.name:
+            hint = f"run `hacluster switchover {primary}`" if primary else RESTART_HINT
+            raise AgentError("the copy is not on the primary", hint)
+        for error in check_server(self.live(), Route("online", self.spare().version, PREFIX), True).errors:
+            raise AgentError(error["message"], error["hint"])
+        self._resume().wait_for_small_lag(self.progress)
 
     def admit_replicas(self, replicas: dict[str, str]) -> dict[str, str]:
         """Prepares the spare server for standbys, given by name and address. Returns the settings that they need."""
@@ -162,6 +177,9 @@ class Requests(Member):
                 VIP_HOLD.unlink(missing_ok=True)
         if self.step_lock and self.state and self.state.primary == self.name and self.state.phase == "copying":
             try:
+                # The record must stay until the publications are gone, which only the primary can drop.
+                if self.patroni.cluster()["leader"] != self.name or not accepts_clients(self.live()):
+                    raise AgentError(f"{self.name} is no longer the primary")
                 self.discard()
             except AgentError as error:
                 stop_unit(UNIT)
