@@ -60,3 +60,23 @@ fn a_missing_dockerfile_is_an_error_unless_the_image_is_pinned() {
     write(&project, "cluster.toml", &format!("{inventory}image = '{image}'\n"));
     assert_eq!((project.run(&["validate"]).code, self::image(&project)), (0, image));
 }
+
+#[test]
+fn the_files_of_other_clusters_are_not_part_of_the_image() {
+    let project = project(".");
+    write(&project, ".dockerignore", "\\#*\\#\n\\[id\\]\n");
+    write(&project, "deploy/README", "");
+    let before = image(&project);
+    write(&project, "deploy/staging.toml", VALID_INVENTORY);
+    assert_eq!(project.run(&["--file", "deploy/staging.toml", "secrets", "init"]).code, 0);
+    fs::copy(project.path().join("deploy/staging.secrets.toml"), project.path().join("copy")).unwrap();
+    write(&project, "tomorrow", "{\n  \"hacluster_plan\": 1\n}");
+    for name in
+        ["deploy/staging.secrets.age", "deploy/secrets.replaced/1", "deploy/cluster.lock", "#notes#", "[id]"]
+    {
+        write(&project, name, "x");
+    }
+    assert_eq!(image(&project), before);
+    write(&project, "deploy/secrets.toml", "# the application's own");
+    assert_ne!(image(&project), before);
+}

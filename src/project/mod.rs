@@ -11,6 +11,7 @@ pub mod local_inputs;
 pub(crate) mod lock_file;
 pub(crate) mod operator_key;
 pub(crate) mod options;
+pub(crate) mod private_files;
 pub(crate) mod recovery_key;
 pub(crate) mod secrets_access;
 pub(crate) mod state_dir;

@@ -58,3 +58,30 @@ fn locations(cluster: &TestProject) -> Vec<String> {
 fn report(cluster: &TestProject) -> String {
     problems(cluster).iter().map(|(location, text)| format!("{location} {text}\n")).collect()
 }
+
+#[test]
+fn env_has_the_references_and_numbers_of_an_application() {
+    let cluster =
+        cluster("wiki", "env = { URL = 'a:${secret://key|url}', TAG = 1.10, NEAR = '${secret:key}' }\n");
+    write(&cluster, "wiki/compose.yaml", service("    env_file: a.env\n"));
+    write(&cluster, "wiki/a.env", "A=$TAG\nB=$A\nC=${MISSPELLED}\n");
+    let env = cluster.run(&["render", "compose/env.j2", "--on", "node1"]).out;
+    assert!(env.contains("TAG=\"1.10\"") && !env.contains("|url"), "{env}");
+    let report = report(&cluster);
+    assert!(report.contains("W464") && report.contains("variables: MISSPELLED"), "{report}");
+}
+
+#[test]
+fn a_build_secret_is_sent_unless_it_belongs_to_a_cluster() {
+    let cluster = cluster("wiki", "");
+    write(
+        &cluster,
+        "wiki/compose.yaml",
+        service("    build: { context: app, secrets: [key] }\nsecrets: { key: { file: key } }\n"),
+    );
+    write(&cluster, "wiki/app/Dockerfile", "FROM scratch\n");
+    write(&cluster, "wiki/key", "x");
+    assert!(cluster.run(&["graph", "--steps"]).out.contains("/compose/wiki/key"));
+    write(&cluster, "wiki/key", "# The cluster's secrets.");
+    assert!(report(&cluster).contains("belongs to a cluster"));
+}

@@ -229,3 +229,11 @@ fn mistakes_are_reported() {
     );
     assert_eq!(codes(KUBERNETES, "user = 'git'"), ["HAC-E098"]);
 }
+
+#[test]
+fn kubernetes_expands_the_variables_of_a_service() {
+    assert!(
+        objects("env = { API = 'https://$(KUBERNETES_SERVICE_HOST)' }")
+            .contains("//$(KUBERNETES_SERVICE_HOST)")
+    );
+}

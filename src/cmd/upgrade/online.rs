@@ -60,7 +60,9 @@ pub(super) fn run(
         ui.print_success("took and verified a full backup\n")?;
     }
     if postponed.is_some() {
-        ui.note(&format!("PgBouncer's settings for this version need a restart; run `{HACLUSTER} apply` at a quiet time."));
+        ui.note(&format!(
+            "PgBouncer's settings for this version need a restart; run `{HACLUSTER} apply` at a quiet time."
+        ));
     }
     block_on(with_session(ui, workspace, conclude))?
 }

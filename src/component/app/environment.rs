@@ -53,17 +53,53 @@ pub(crate) fn references(inventory: &Inventory) -> Vec<Problem> {
     for app in built_in_apps(inventory) {
         let variables = app.values["env"].as_object().into_iter().flatten();
         for (variable, text) in variables.filter_map(|(name, value)| Some((name, value.as_str()?))) {
-            if !text.contains("${") {
+            if !text.contains('$') {
                 continue;
             }
             let (path, given) = (app.path_of(&format!("env.{variable}")), given_names(inventory, &app));
             if let Some(name) = Part::names(text, PartKind::Given).find(|name| !given.contains(name)) {
                 let message = format!("hacluster gives the application no value named {name}");
                 problems.push(inventory.problem(CODE, &path, message).help(missing_value_hint(name, &given)));
-            } else if let Some(name) = given.iter().find(|name| text.contains(&format!("${{{name}}}"))) {
+            } else if let Some(name) = given.iter().find(|name| has_shell_reference(text, name)) {
                 let message = format!("${{{name}}} reaches the application as literal text");
                 let help = format!("for the value, write ${{hacluster.{name}}}");
                 problems.push(inventory.problem("HAC-W464", &path, message).warning().help(help));
+            }
+        }
+    }
+    problems.extend(literal_secrets(inventory));
+    problems
+}
+
+fn has_shell_reference(text: &str, name: &str) -> bool {
+    let is_whole = |rest: &str| !rest.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_');
+    text.contains(&format!("${{{name}}}")) || text.split(&format!("${name}")).skip(1).any(is_whole)
+}
+
+/// Warns about text in any `env` that nearly is a reference to a secret.
+fn literal_secrets(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    let is_near = |text: &str| {
+        ["secret://", "secrets://", "${secret:", "${secret.", "${secrets."]
+            .iter()
+            .any(|near| text.contains(near))
+    };
+    for table in ["app", "compose"]
+        .into_iter()
+        .filter(|name| inventory.has_built_in(name))
+        .flat_map(|name| inventory.enabled_tables(name))
+    {
+        for (variable, value) in table.values["env"].as_object().into_iter().flatten() {
+            if Part::names(value.as_str().unwrap_or_default(), PartKind::Text).any(is_near) {
+                let path = table.path_of(&format!("env.{variable}"));
+                let problem = inventory.problem(
+                    "HAC-W464",
+                    &path,
+                    "the container receives this text instead of a secret",
+                );
+                problems.push(
+                    problem.warning().help("write ${secret://NAME}, or inside a URL ${secret://NAME|url}"),
+                );
             }
         }
     }
@@ -77,7 +113,12 @@ fn missing_value_hint(name: &str, given: &[&str]) -> String {
     if name.starts_with("REDIS_") && !given.contains(&"REDIS_HOST") {
         return "set redis_database = 1 in this [[app]], and enable [redis]".to_owned();
     }
-    match nearest(name, given.iter().copied()) {
+    match given
+        .iter()
+        .copied()
+        .find(|known| known.starts_with(name))
+        .or_else(|| nearest(name, given.iter().copied()))
+    {
         Some(near) => format!("did you mean ${{hacluster.{near}}}?"),
         None => format!("choose from {}", given.join(", ")),
     }

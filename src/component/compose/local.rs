@@ -17,7 +17,7 @@ use crate::playbook::LocalInputs;
 
 /// The names that Compose looks for, in its order.
 pub(super) const DEFAULT_NAMES: [&str; 4] =
-    ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 
 /// Reads the project whose Compose file is `path`, and adds its files and template variables to `inputs`.
 pub(super) fn load<'t>(

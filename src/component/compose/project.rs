@@ -133,6 +133,7 @@ impl<'a> Loader<'a> {
         }
         self.select_profiles(variables.get("COMPOSE_PROFILES").map_or("", String::as_str));
         self.check_definitions();
+        self.interpolate_env_files(variables);
         self.warn_about_unset_variables();
         self.project
     }
@@ -309,6 +310,23 @@ impl<'a> Loader<'a> {
                     problems.push(invalid(at, format!("the volume {volume} is not declared")).help(format!(
                         "add it to the top-level `volumes`, or write ./{volume} for a directory"
                     )));
+                }
+            }
+        }
+    }
+
+    /// Finds the unset variables in the services' environment files. The shipment reports their other errors.
+    fn interpolate_env_files(&mut self, variables: &Variables) {
+        for service in self.project.services.values() {
+            let mut variables = variables.clone();
+            for file in service.files.values().flatten().filter(|file| file.is_env_file) {
+                let source = self.directory.find(file).and_then(|path| read_source(&path, &file.at).ok());
+                for dotenv::Assignment { name, value, at, .. } in
+                    source.iter().flat_map(dotenv::parse).flatten()
+                {
+                    let value = Interpolation { variables: &variables, at: &at, unset: &mut self.unset }
+                        .apply(&value);
+                    variables.insert(name, value.unwrap_or_default());
                 }
             }
         }

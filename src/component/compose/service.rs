@@ -171,6 +171,10 @@ impl Service {
         if node.get("dockerfile").or(node.get("dockerfile_inline")).is_some() {
             build.dockerfile = node.text_of("dockerfile").map(str::to_owned);
         }
+        for secret in node.get("secrets").into_iter().flat_map(Node::items) {
+            let name = secret.text_of("source").or(secret.text());
+            self.names.entry("secrets".to_owned()).or_default().extend(name.map(str::to_owned));
+        }
     }
 }
 

@@ -16,6 +16,7 @@ use crate::base::plain_file;
 use crate::base::problem::Problem;
 use crate::base::span::SourceLocation;
 use crate::playbook::LocalFile;
+use crate::project::private_files::is_private;
 
 const MAX_FILES: usize = 1000;
 const MAX_FILE_BYTES: u64 = 8 << 20;
@@ -59,7 +60,10 @@ impl Collector<'_> {
         results
             .extend(project.bind_mounts().map(|(source, is_writable)| self.add_mount(source, is_writable)));
         results.extend(project.services.iter().map(|(name, service)| self.add_build(name, service)));
-        self.shipment.problems.extend(results.into_iter().filter_map(Result::err));
+        // Once a limit is exceeded, every further path has the same error.
+        let mut messages = BTreeSet::new();
+        let problems = results.into_iter().filter_map(Result::err);
+        self.shipment.problems.extend(problems.filter(|problem| messages.insert(problem.message.clone())));
         self.shipment
     }
 
@@ -182,6 +186,8 @@ impl Collector<'_> {
             ("is a symlink that leaves the directory of the Compose file", "replace it with a copy")
         } else if resolve(self.inventory)?.starts_with(&real) {
             ("contains the inventory and its secrets", "move the project into a directory of its own")
+        } else if is_private(&real) {
+            ("belongs to a cluster, and can contain its secrets", "move it out of the project")
         } else {
             return Ok(real);
         };

@@ -12,6 +12,7 @@ use super::rendered_template::RenderedTemplate;
 use crate::base::span::SourceLocation;
 use crate::inventory::Inventory;
 use crate::inventory::tables::DeclaredTable;
+use crate::inventory::value::variable_value::{Part, PartKind};
 
 /// The template that prints the variable `it.local_text` unchanged.
 pub(super) const FILE_TEMPLATE: &str = "compose/file.j2";
@@ -60,7 +61,10 @@ impl<'t> ComposeTable<'t> {
     /// Returns the variables that Compose has on the node, where it runs in `working_directory`.
     pub(super) fn variables(&self, working_directory: &Path) -> Variables {
         let entries = |key: &str| self.values()[key].as_object().into_iter().flatten();
-        let text = |value: &Json| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let text = |value: &Json| match value.as_str() {
+            Some(text) if Part::names(text, PartKind::Secret).next().is_some() => SECRET.to_owned(),
+            text => text.map_or_else(|| value.to_string(), str::to_owned),
+        };
         let mut variables = Variables::from([("PWD".to_owned(), working_directory.display().to_string())]);
         variables.extend(entries("env").map(|(name, value)| (name.clone(), text(value))));
         variables.extend(entries("secrets").map(|(name, _)| (name.clone(), SECRET.to_owned())));

@@ -55,7 +55,11 @@ pub(crate) fn register(env: &mut Environment<'static>) {
 
 /// Escapes text in which Kubernetes would expand `$(NAME)` and `$$`, unless it refers to one of the `variables`.
 fn kubernetes_text(text: &str, variables: Option<Vec<String>>) -> String {
-    let is_reference = variables.into_iter().flatten().any(|name| text.contains(&format!("$({name})")));
+    // Kubernetes also defines such variables for each service.
+    let is_of_service = |name: &str| name.ends_with("_SERVICE_HOST") || name.contains("_PORT");
+    let mut names = text.split("$(").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+    let is_reference = variables
+        .is_some_and(|known| names.any(|name| is_of_service(name) || known.iter().any(|one| one == name)));
     let needs_escape = !is_reference && (text.contains("$(") || text.contains("$$"));
     if needs_escape { text.replace('$', "$$") } else { text.to_owned() }
 }

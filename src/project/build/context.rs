@@ -13,6 +13,7 @@ use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
 use super::dockerignore::Dockerignore;
+use crate::project::private_files::is_private;
 
 /// The number of hexadecimal digits of the digest that make up an image's tag.
 const TAG_LENGTH: usize = 16;
@@ -76,6 +77,9 @@ impl BuildContext {
                     continue;
                 }
                 let is_included = !ignore.excludes(&path) || dockerfile.starts_with(&path);
+                if (is_included || metadata.is_dir()) && is_private(&entry.path()) {
+                    continue;
+                }
                 if metadata.is_dir() && (is_included || ignore.has_exception_in(&path)) {
                     pending.push(path.clone());
                 }
@@ -94,8 +98,11 @@ impl BuildContext {
             return Ok(Dockerignore::default());
         };
         let path = self.directory.join(name);
-        let text = fs::read_to_string(&path).map_err(|error| self.read_error(Path::new(name), &error))?;
-        Dockerignore::parse(&text)
+        let bytes = fs::read(&path).map_err(|error| self.read_error(Path::new(name), &error))?;
+        if bytes.contains(&0) {
+            return Err(format!("{} is not UTF-8 text", path.display()));
+        }
+        Dockerignore::parse(&String::from_utf8_lossy(&bytes))
             .map_err(|(line, text)| format!("{}:{line}: {text:?} is not a valid pattern", path.display()))
     }
 

@@ -54,13 +54,20 @@ impl Dockerignore {
     }
 }
 
-/// Translates Docker's syntax, in which a pattern is relative and `**` can be part of a name.
+/// Translates Docker's syntax, in which a pattern is relative, `**` can be part of a name, and `\` escapes.
 fn translate(pattern: &str) -> String {
     let segment = |name: &str| match name.strip_prefix("**") {
         Some("") => name.to_owned(),
         Some(rest) => format!("**/*{}", rest.replace("**", "*")),
         None => name.replace("**", "*"),
     };
+    let (mut chars, mut pattern) = (pattern.chars(), String::new());
+    while let Some(next) = chars.next() {
+        match next {
+            '\\' => pattern.extend(chars.next().map(|escaped| Pattern::escape(&escaped.to_string()))),
+            _ => pattern.push(next),
+        }
+    }
     let segments = pattern.split('/').filter(|name| !["", "."].contains(name)).map(segment);
     segments.collect::<Vec<_>>().join("/").replace("[^", "[!")
 }

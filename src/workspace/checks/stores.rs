@@ -59,7 +59,9 @@ fn unknown_exclusions(inventory: &Inventory, stores: &[Store]) -> Vec<Problem> {
     let excluded =
         tables.filter(|_| inventory.has_built_in(DATA_BACKUP)).flat_map(|table| table.texts("exclude"));
     let problem = |name: &str| {
-        let help = match nearest(name, known.iter().copied()) {
+        let prefixed =
+            known.iter().copied().find(|store| store.split_once('-').is_some_and(|(_, rest)| rest == name));
+        let help = match prefixed.or_else(|| nearest(name, known.iter().copied())) {
             Some(near) => format!("did you mean \"{near}\"?"),
             None => "remove the name; `hacluster explain data` lists the stores".to_owned(),
         };

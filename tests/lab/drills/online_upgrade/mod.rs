@@ -43,7 +43,8 @@ pub const DRILLS: &[Drill] = &[
         expected: "every kind of object reaches PostgreSQL 18 and returns; --link keeps a slot and a subscription",
         run: |stage| {
             scenario::download_and_run(stage, "online_upgrade", "", seconds(900))?;
-            let phases = "install_17 restore_tables remove_timescaledb online_from_17 add_replication link_from_17";
+            let phases =
+                "install_17 restore_tables remove_timescaledb online_from_17 add_replication link_from_17";
             scenario::run(stage, "online_upgrade", phases, seconds(3600))
         },
     },
