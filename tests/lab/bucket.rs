@@ -60,6 +60,8 @@ impl S3Server {
             format!("-s3.config={}", path_of("login.json")),
             "-master.volumeSizeLimitMB=256".to_owned(),
             "-volume.max=64".to_owned(),
+            // Otherwise, this version keeps reconnecting to its own master, which takes both cores.
+            "-master.peers=none".to_owned(),
         ];
         let args: Vec<&str> = args.iter().map(String::as_str).collect();
         let running = stage.lab.in_network(seconds(3600), &args).start()?;

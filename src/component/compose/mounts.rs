@@ -52,7 +52,9 @@ fn is_archived_or_system(loaded: &LoadedProject<'_>, source: &Reference) -> bool
     if let Some(name) = loaded.directory.name_of(source) {
         return !name.as_os_str().is_empty();
     }
-    is_system_path(&source.path)
+    // A relative path outside the project has its own error.
+    source.is_relative()
+        || is_system_path(&source.path)
         || loaded.table.directories().iter().any(|outer| source.path.starts_with(outer))
 }
 
