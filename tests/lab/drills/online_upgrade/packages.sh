@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Supplies the servers and extensions that Debian 13 lacks. `download` fills the cache, outside the lab's network.
-SUPPLY=${HACLUSTER_TOOLS:-$HOME/.cache/hacluster-tools}/upgrade
+SUPPLY=${HACLUSTER_LAB_IMAGES:-$HACLUSTER_LAB_CACHE}/upgrade
 OLD_EXTENSIONS=(postgresql-15-cron postgresql-15-postgis-3 postgresql-15-postgis-3-scripts)
 NEW_EXTENSIONS=("${OLD_EXTENSIONS[@]/15/17}")
 
