@@ -67,7 +67,7 @@ pub(super) fn run(
     block_on(with_session(ui, workspace, conclude))?
 }
 
-/// From PostgreSQL 18 on, PgBouncer tracks `search_path`, and it reads that setting only when it starts.
+/// From PostgreSQL 18 on, the pooler tracks `search_path`, and it reads that setting only when it starts.
 fn must_restart_pools(session: &UpgradeSession<'_>) -> bool {
     let wanted = *session.workspace.inventory.postgres.version;
     session.record().is_some_and(|record| (record.spare >= 18) != (wanted >= 18))

@@ -9,10 +9,12 @@ init_cluster() {
     cp -p "$HACLUSTER_LAB_CACHE"/id_ed25519{,.pub} .ssh
     hacluster init "$@" --name shop --accept-new </dev/null
     sed -i 's/"app"/"shop"/; s/^\[postgres\]/&\nversion = 17\nparameters.wal_level = "logical"/' "$HACLUSTER_FILE"
-    # OpenSSH ignores HOME.
-    printf '[ssh]\nkey = "%s/.ssh/id_ed25519"\n' "$PWD" >>"$HACLUSTER_FILE"
-    printf '%s\n' '[pgbouncer]' 'pool_mode = "transaction"' '[firewall]' '[[postgres.database]]' 'name = "kinds"' >>"$HACLUSTER_FILE"
-    cat >>"$HACLUSTER_FILE"
+    {
+        # OpenSSH ignores HOME.
+        printf '[ssh]\nkey = "%s/.ssh/id_ed25519"\n' "$PWD"
+        printf '%s\n' '[pgbouncer]' 'pool_mode = "transaction"' '[firewall]' '[[postgres.database]]' 'name = "kinds"'
+        cat
+    } >>"$HACLUSTER_FILE"
 }
 
 load_objects() {

@@ -42,7 +42,15 @@ class Requests(Member):
 
     def assess(self, is_online: bool, has_replicas: bool) -> Json:
         route = Route("online" if is_online else "offline", self.wanted, PREFIX, has_replicas)
-        return dataclasses.asdict(check_server(self.live(), route, self.state is not None))
+        live = self.live()
+        findings = check_server(live, route, self.state is not None)
+        if is_online and self.state:
+            with contextlib.closing(Link(live, self.spare())) as link:
+                try:
+                    link.require_unchanged(self.state.definitions[str(live.version)])
+                except AgentError as error:
+                    findings.error("definitions", str(error), "; ".join(error.hints))
+        return dataclasses.asdict(findings)
 
     def copy(self, script: str) -> None:
         """Creates the spare server and starts the replication to it. `script` has the functions for pg_upgrade."""
@@ -101,9 +109,9 @@ class Requests(Member):
         if (primary := self.state and self.state.primary) != self.name:
             hint = f"run `hacluster switchover {primary}`" if primary else RESTART_HINT
             raise AgentError("the copy is not on the primary", hint)
+        self._resume().wait_for_small_lag(self.progress)
         for error in check_server(self.live(), Route("online", self.spare().version, PREFIX), True).errors:
             raise AgentError(error["message"], error["hint"])
-        self._resume().wait_for_small_lag(self.progress)
 
     def admit_replicas(self, replicas: dict[str, str]) -> dict[str, str]:
         """Prepares the spare server for standbys, given by name and address. Returns the settings that they need."""
