@@ -112,6 +112,8 @@ failover_during_copy() {
     discard
     [[ $(kinds -c 'select pubname from pg_publication') == feed ]]
     [[ $(primary) == nas ]] || hacluster switchover nas --auto-approve
+    eventually prints 0 nas primary
+    eventually hacluster status
 } >&2
 
 online_from_15() { there_and_back 15 17; }
