@@ -82,6 +82,7 @@ pub(crate) async fn build_targets(
                 known_hosts: known_hosts.clone(),
                 accept_new: ssh.host_keys == HostKeys::AcceptNew && workspace.can_write_files,
                 connect_timeout: ssh.connect_timeout.length(),
+                probe_timeout: ssh.probe_timeout.length(),
                 via: target.map(Arc::new),
                 proxy_command: hop.proxy_command,
             });

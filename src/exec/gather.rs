@@ -10,6 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::task::JoinSet;
 
 use super::event::{Event, EventSink};
+use crate::facts::task::SECTION_SECONDS;
 use crate::facts::{Facts, Needs, parse_facts, probe_program};
 use crate::plan::{Unreachable, UnreachableKind};
 use crate::transport::{Connection, Dialer, ProbeScript, Prober, SshTarget, TransportError, WriteProtection};
@@ -125,10 +126,17 @@ pub fn classify_unreachable(error: &TransportError) -> Unreachable {
     Unreachable { kind, why: error.to_string() }
 }
 
+/// Extends a time limit in the proportion by which the host's probes may take longer than usual.
+pub(super) fn extended(prober: &Prober, seconds: u64) -> u64 {
+    seconds.max(seconds * prober.timeout().as_secs() / u64::from(SECTION_SECONDS))
+}
+
 async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
     let nonce = format!("hac-{}", HEXLOWER.encode(&rand::random::<[u8; 8]>()));
-    let text = ProbeScript::read_only_perl(probe_program(needs, &nonce));
-    let answer = prober.probe(&text, PROBE_TIMEOUT).await.map_err(|e| classify_unreachable(&e))?;
+    let text =
+        ProbeScript::read_only_perl(probe_program(needs, &nonce, extended(prober, SECTION_SECONDS.into())));
+    let limit = Duration::from_secs(extended(prober, PROBE_TIMEOUT.as_secs()));
+    let answer = prober.probe(&text, limit).await.map_err(|e| classify_unreachable(&e))?;
     let mut facts = parse_facts(&answer.output.stdout_text(), needs, &nonce).map_err(|error| {
         let stderr = answer.output.redacted_error_text();
         let last: String =

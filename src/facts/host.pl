@@ -83,8 +83,8 @@ sub paths {
     my (%users, %groups);
     for (@_) {
         my (undef, undef, $mode, undef, $uid, $gid) = lstat or do { print "stat: $_: $!\n"; next };
-        my $user = $users{$uid} //= getpwuid $uid // 'UNKNOWN';
-        my $group = $groups{$gid} //= getgrgid $gid // 'UNKNOWN';
+        my $user = $users{$uid} //= getpwuid($uid) // $uid;
+        my $group = $groups{$gid} //= getgrgid($gid) // $gid;
         my $type = $types{$mode & 0170000} // 'other';
         my $target = -l _ ? ' -> ' . readlink : '';
         printf "%s|%04o|%s|%s|%s%s\n", $type, $mode & 07777, $user, $group, $_, $target;

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::needs::Needs;
-use super::task::{SECTION_SECONDS, perl_literal};
+use super::task::perl_literal;
 use crate::facts::reading::NOT_FOUND_STATUS;
 
 /// The directory in which hacluster keeps its state on a host.
@@ -22,7 +22,7 @@ pub(super) const PROGRAM: &str =
     concat!(include_str!("identity.pl"), include_str!("hardware.pl"), include_str!("host.pl"));
 
 /// Returns the variables that tell the program what to read.
-pub(super) fn settings(needs: &Needs, nonce: &str) -> String {
+pub(super) fn settings(needs: &Needs, nonce: &str, seconds: u64) -> String {
     let lists = [
         ("packages", &needs.packages),
         ("units", &needs.units),
@@ -35,7 +35,7 @@ pub(super) fn settings(needs: &Needs, nonce: &str) -> String {
         ("hashes", &needs.hashes),
     ];
     let mut text = format!(
-        "my ($nonce, $seconds, $missing, $shown) = ({}, {SECTION_SECONDS}, {NOT_FOUND_STATUS}, {});\n\
+        "my ($nonce, $seconds, $missing, $shown) = ({}, {seconds}, {NOT_FOUND_STATUS}, {});\n\
          my ($state, $run, %asked) = ('{HOST_STATE_DIR}', '/run/hacluster');\n\
          @ENV{{qw(LC_ALL QUOTING_STYLE TZ)}} = qw(C literal UTC0);\n",
         perl_literal(nonce),

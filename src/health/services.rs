@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::reachability::endpoint;
 use super::{certificates, new_client, stores, units};
+use crate::base::printed_command::HACLUSTER;
 use crate::component::k3s::manifest::Manifest;
 use crate::component::registry::sections;
 use crate::facts::reading::is_timeout;
@@ -83,6 +84,7 @@ pub(crate) fn add_status_needs(
         if let Some(check) = unit.healthy.as_ref().filter(|check| check.is_passive() || trusted(resource)) {
             needs.add_check(check);
         }
+        needs.queries.extend(stopped_parts_query(&resource.playbook, unit).filter(|_| trusted(resource)));
     }
     for (.., manifest) in
         manifests(&workspace.resources).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host))
@@ -101,7 +103,9 @@ pub(crate) fn add_status_needs(
 
 pub(crate) fn services(workspace: &Workspace, observed: &ObservedState) -> Vec<ServiceStatus> {
     let service = |(component, host, unit): (&str, &str, &Unit)| {
-        let (health, state) = observed.facts.get(host).map_or_else(unknown, |facts| state(unit, facts));
+        let (health, state) = observed.facts.get(host).map_or_else(unknown, |facts| {
+            stopped_parts(component, unit, facts).unwrap_or_else(|| state(unit, facts))
+        });
         let check =
             observed.facts.get(host).and_then(|facts| facts.checks.get(unit.healthy.as_deref()?)?.present());
         let has_timed_out = health == Health::Unknown && check.is_some_and(|status| is_timeout(*status));
@@ -136,6 +140,18 @@ fn is_pending_addition(
     fact.is_some_and(|fact| fact.load == "not-found")
         && !is_applied(resource)
         && unit_resources(workspace).any(is_applied_sibling)
+}
+
+/// Returns the command that names the stopped services of a Compose project.
+fn stopped_parts_query(component: &str, unit: &Unit) -> Option<String> {
+    unit.live.first().filter(|_| component == "compose").map(|live| live.command.to_string())
+}
+
+fn stopped_parts(component: &str, unit: &Unit, facts: &Facts) -> Option<(Health, String)> {
+    let output = facts.query_outputs.get(&stopped_parts_query(component, unit)?)?.present()?.trim();
+    let is_active = facts.units.get(&unit.full_name())?.present()?.active == "active";
+    (is_active && !output.is_empty())
+        .then(|| (Health::Unhealthy, format!("needs `{HACLUSTER} apply`: {}", output.replace('\n', "; "))))
 }
 
 fn unknown() -> (Health, String) {

@@ -104,6 +104,8 @@ table! {
         agent: bool = true;
         /// timeout for establishing a connection
         connect_timeout: Period = Period::seconds(10);
+        /// time for each query or check of a probe, at least 10s; more also extends the waits for etcd, Patroni and K3s
+        probe_timeout: Period = Period::seconds(10);
         /// timeout for one step
         step_timeout: Period = Period::seconds(600);
         /// timeout for a whole run

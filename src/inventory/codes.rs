@@ -187,6 +187,8 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W482", "The list of a command has one item that looks like a whole command line."),
     ("HAC-W466", "The variable PORT differs from the port to which an application's requests are sent."),
     ("HAC-W465", "An application's database has no owner whose password the application could get."),
+    ("HAC-E467", "A configuration file of an application cannot be read, or has a malformed reference."),
+    ("HAC-E468", "The password of a user with `gradual_rotation` cannot be rotated gradually."),
     ("HAC-E266", "The edge or the ingress cannot serve a route, or the edge cannot hold its VIP."),
     ("HAC-W450", "A server behind authentication also gets requests for the same host name without it."),
     ("HAC-W451", "[dns] and [pihole] publish no record for a wildcard host name."),
@@ -364,6 +366,7 @@ const CODES: &[(&str, &str)] = &[
         "HAC-W433",
         "A default version has no built-in checksum, and no cluster.lock exists yet. `plan` needs it.",
     ),
+    ("HAC-E151", "Your copy of a built-in template would ignore a key that protects something."),
     ("HAC-W154", "A template that no step uses has a syntax error."),
     (
         "HAC-E155",
@@ -428,6 +431,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E444", "A Compose project has a writable mount inside the data of another service."),
     ("HAC-W444", "A writable mount of a Compose project overlaps the data of another service."),
     ("HAC-W445", "A Compose file uses a variable that has neither a value nor a default."),
+    ("HAC-W447", "A route leads to the standby of a Compose project instead of its node."),
     ("HAC-W446", "A script of a Compose project was saved in a Windows format."),
     (
         "HAC-E400",

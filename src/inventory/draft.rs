@@ -162,7 +162,8 @@ impl InventoryDraft {
             "{head}tuning = \"oltp\" # sized for each node: see `hacluster explain tuning`\n\
              watchdog = \"software\" # resets the primary's machine if Patroni hangs\n\
              {major}{replication}\n# Example application. `hacluster status --dsn` prints its connection string.\n\
-             [[postgres.user]]\nname = \"app\"\n\n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n"
+             [[postgres.user]]\nname = \"app\"\ngradual_rotation = true\n\
+             \n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n"
         )
     }
 
@@ -316,7 +317,8 @@ mod tests {
 
         # Example application. `hacluster status --dsn` prints its connection string.
         [[postgres.user]]
-        name = "app"
+        name             = "app"
+        gradual_rotation = true
 
         [[postgres.database]]
         name  = "app"

@@ -32,6 +32,9 @@ impl Inventory {
         let mut found = Vec::new();
         // Serialising the tables cannot fail.
         collect_references("", &serde_json::to_value(&self.tables).unwrap_or_default(), &mut found);
+        for file in self.app_files.iter().filter(|file| file.source.is_some()) {
+            collect_references(&file.key, &file.template().into(), &mut found);
+        }
         found
             .into_iter()
             .map(|(path, name)| SecretReference {
@@ -75,7 +78,8 @@ impl Inventory {
         let secrets = runs.flat_map(|component| {
             component.secrets(self.of(component)).map(move |secret| (component.name, secret.to_owned()))
         });
-        secrets.collect()
+        let in_files = self.app_files.iter().flat_map(|file| Part::names(file.template(), PartKind::Secret));
+        secrets.chain(in_files.map(|secret| ("app", secret.to_owned()))).collect()
     }
 
     /// Returns true if `name` is the default secret name for the key `path`.

@@ -17,6 +17,7 @@ use super::reader::Reader;
 use super::role::METRICS_GATEWAY;
 use super::table::Table as _;
 use super::value::address::Cidr;
+use crate::inventory::product::app_files::AppFile;
 use crate::inventory::product::built_image::add_provisional_images;
 use crate::inventory::product::defaults::{admit_containers, container_network, resolve};
 use crate::inventory::product::tables::BuiltIn;
@@ -37,6 +38,8 @@ pub struct Tables {
     /// The file name of each other region, with its tables or the reason why they cannot be read.
     #[serde(skip)]
     pub(crate) other_regions: Vec<(String, Result<Self, String>)>,
+    #[serde(skip)]
+    pub(crate) app_files: Vec<AppFile>,
 }
 
 /// One table of a component that a playbook declares.
@@ -99,7 +102,7 @@ impl Tables {
         declared.extend(catalog.hidden.iter().map(|hidden| (hidden.name, hidden.read(None, &known, reader))));
         add_provisional_images(declared.get_mut("app"));
         admit_containers(&mut built_in, &declared, &reader.spans);
-        Self { built_in, declared, custom, catalog, other_regions: Vec::new() }
+        Self { built_in, declared, custom, catalog, other_regions: Vec::new(), app_files: Vec::new() }
     }
 
     /// Returns the networks that local clients connect from: the LANs, the pods and the containers.

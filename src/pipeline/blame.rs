@@ -9,6 +9,7 @@ use std::rc::Rc;
 
 use crate::connection::inputs::referenced_names;
 use crate::facts::Facts;
+use crate::inventory::tables::DeclaredTable;
 use crate::plan::ledger::Ledger;
 use crate::plan::{Assessment, ObservedState, change_reason};
 use crate::playbook::expand::{Resource, expand};
@@ -52,7 +53,17 @@ impl<'a> ChangeExplainer<'a> {
         let locate = |path: &str| {
             self.workspace.inventory.location_of(path).map(|location| format_location(&location))
         };
+        let is_built_image = |path: &str| {
+            let inventory = &self.workspace.inventory;
+            !inventory.is_written(path)
+                && path
+                    .strip_suffix(".image")
+                    .is_some_and(|app| inventory.is_written(&format!("{app}.build")))
+        };
         let describe_path = |path: &String| match locate(path) {
+            _ if is_built_image(path) => {
+                format!("the source in {}build changed", path.trim_end_matches("image"))
+            }
             Some(location) => format!("{path} changed ({location})"),
             None => format!("{path} changed"),
         };
@@ -158,7 +169,15 @@ impl<'a> ChangeExplainer<'a> {
 
     fn expand_reverted(&self, values: &[ChangedValue]) -> Option<RevertedInventory> {
         let values = values.iter().rev().map(|change| (change.path.as_str(), change.before.as_ref()));
-        let inventory = self.workspace.inventory.with(values)?;
+        let mut inventory = self.workspace.inventory.with(values)?;
+        for build in &self.workspace.builds {
+            let is_unpinned = |app: &DeclaredTable<'_>| {
+                app.text("name") == build.app && !inventory.is_written(&app.path_of("image"))
+            };
+            if inventory.enabled_tables("app").iter().any(is_unpinned) {
+                inventory.set_built_image(&build.app, &build.image);
+            }
+        }
         let context = secrets_access::template_context(&inventory, self.workspace.secrets.as_deref());
         let steps = expand(&self.workspace.playbooks, &context, &self.workspace.renderer).ok()?;
         let steps = steps.into_iter().map(|step| (step.id.to_string(), step)).collect();

@@ -12,8 +12,10 @@ const MAX_CAUSES: usize = 2;
 /// Appends the likely causes to the error text of each failed step.
 pub(crate) fn append_likely_causes(playbooks: &[Playbook], summary: &mut RunSummary) {
     let known: Vec<&Diagnosis> = playbooks.iter().flat_map(Playbook::diagnoses).collect();
-    for (_, why) in &mut summary.failed {
-        for diagnosis in matching_causes(&known, why) {
+    for (id, why) in &mut summary.failed {
+        // A `wait` has no output of its own, so its diagnosis names the step.
+        let text = if id.contains("/wait:") { format!("{id}\n{why}") } else { why.clone() };
+        for diagnosis in matching_causes(&known, &text) {
             *why = format!("{}\nlikely cause: {}", why.trim_end(), diagnosis.cause);
         }
     }

@@ -8,6 +8,7 @@ use std::time::Instant;
 use super::{data_loss, outdated_checkout};
 use crate::base::problem::Problems;
 use crate::component::app::image::tags;
+use crate::component::app::impact;
 use crate::component::dr::operations::guards;
 use crate::component::postgres::systems::SystemCompatibility;
 use crate::connection::connect;
@@ -111,10 +112,7 @@ pub(crate) async fn take_snapshot(
     let reading =
         PlanSnapshot { observed, started_at, plan, left_out, effects, selection_text, contents, refusals };
     let mut reading = reading.select(workspace, &options.selection);
-    reading.effects.extend(warnings);
-    reading.effects.extend(public_addresses::warnings(workspace, &reading.observed));
-    reading.effects.extend(requirements::watchdog_warning(workspace, &reading.observed));
-    reading.effects.extend(requirements::replication_warning(workspace));
+    add_warnings(workspace, &mut reading, warnings);
     run_preflight_checks(workspace, &mut reading, reached, sink).await;
     if reading.selected_changes().next().is_some() {
         let findings = Box::pin(outdated_checkout::examine(workspace, &reading.observed, &reached.ok)).await;
@@ -236,4 +234,19 @@ pub(crate) async fn fetch_contents(plan: &Plan, reached: &HostResults<Prober>) -
 /// Returns `Exit::Unreachable` if any host is unreachable.
 pub(crate) fn reachability_exit(observed: &ObservedState) -> Exit {
     if observed.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable }
+}
+
+fn add_warnings(workspace: &Workspace, reading: &mut PlanSnapshot, of_images: Vec<String>) {
+    let changes: Vec<_> = reading.selected_changes().collect();
+    let is_slow = reading.started_at.elapsed() >= workspace.inventory.ssh.probe_timeout.length()
+        && changes.iter().any(|one| matches!(one.change, Change::Unreadable(_)));
+    let interruptions = impact::describe(workspace, &reading.observed, &changes);
+    reading.effects.extend(interruptions.into_iter().chain(of_images));
+    reading.effects.extend(is_slow.then(|| {
+        "Warning: some resources could not be read. If their node is slow, raise `probe_timeout` in [ssh]"
+            .to_owned()
+    }));
+    reading.effects.extend(public_addresses::warnings(workspace, &reading.observed));
+    reading.effects.extend(requirements::watchdog_warning(workspace, &reading.observed));
+    reading.effects.extend(requirements::replication_warning(workspace));
 }

@@ -125,7 +125,10 @@ fn resource_names(resource: &Resource) -> [String; 4] {
 
 /// Returns true if a `--target` or `--exclude` pattern matches `resource`.
 pub fn matches_resource(pattern: &str, resource: &Resource) -> bool {
-    resource_names(resource).iter().any(|name| wildcard::matches(pattern, name))
+    match pattern.strip_prefix("scope:") {
+        Some(pattern) => resource.scope().is_some_and(|scope| wildcard::matches(pattern, scope)),
+        None => resource_names(resource).iter().any(|name| wildcard::matches(pattern, name)),
+    }
 }
 
 fn unmatched_pattern_error(flag: &str, pattern: &str, resources: &[Resource]) -> UnmatchedPattern {

@@ -10,7 +10,7 @@ use super::{Assessment, ObservedState, Plan, Planner, describe_effects, foreign,
 use crate::base::problem::{Problem, Problems};
 use crate::facts::{Facts, View};
 use crate::plan::RESTART_PREDICTOR;
-use crate::plan::graph::GraphNode;
+use crate::plan::graph::{Edge, GraphNode, SAME_SCOPE};
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::{Change, Kind};
 
@@ -49,9 +49,8 @@ impl Planner<'_> {
 impl PlanWalk<'_> {
     fn visit_node(&mut self, node: NodeIndex) {
         let graph = self.planner.graph;
-        let before = graph.predecessors(node).map(|(from, _)| from);
-        let pending_predecessors: Vec<NodeIndex> =
-            before.filter(|from| self.pending.contains(from)).collect();
+        let pending_predecessors: Vec<_> =
+            graph.predecessors(node).filter(|(from, _)| self.pending.contains(from)).collect();
         match graph.dag[node] {
             GraphNode::Resource(index) => self.visit_resource(node, index, &pending_predecessors),
             _ if !pending_predecessors.is_empty() => drop(self.pending.insert(node)),
@@ -59,7 +58,7 @@ impl PlanWalk<'_> {
         }
     }
 
-    fn visit_resource(&mut self, node: NodeIndex, index: usize, pending_predecessors: &[NodeIndex]) {
+    fn visit_resource(&mut self, node: NodeIndex, index: usize, pending_predecessors: &[(NodeIndex, Edge)]) {
         let resource = &self.planner.resources[index];
         let Some(host) = self.planner.host_of(resource, self.observed) else {
             return self.defer(resource);
@@ -94,7 +93,7 @@ impl PlanWalk<'_> {
         &self,
         assessment: &mut Assessment,
         resource: &Resource,
-        pending_predecessors: &[NodeIndex],
+        pending_predecessors: &[(NodeIndex, Edge)],
     ) {
         let graph = self.planner.graph;
         // Two kinds of predecessor cannot change this resource's facts: an earlier playbook, which only
@@ -103,10 +102,13 @@ impl PlanWalk<'_> {
         let has_created = assessment.change.is_none()
             && matches!(&assessment.kind, Kind::Command(command) if command.creates.is_some());
         let reads = if let Kind::Command(command) = &resource.kind { command.reads.as_ref() } else { None };
-        let makes_facts = |from: &&NodeIndex| match (&graph.dag[**from], reads) {
+        let makes_facts = |(from, edge): &&(NodeIndex, Edge)| match (&graph.dag[*from], reads) {
             (GraphNode::Resource(index), Some(reads)) => {
                 let written = self.planner.resources[*index].kind.manage().paths();
                 reads.iter().any(|path| written.contains(&path.as_str()))
+            }
+            (GraphNode::Resource(index), None) => {
+                edge.why != SAME_SCOPE && !resource.is_independent_of(&self.planner.resources[*index])
             }
             (GraphNode::PlaybookDone(..), _) | (_, Some(_)) => false,
             (GraphNode::Phase(..), None) => !has_created,
@@ -116,7 +118,7 @@ impl PlanWalk<'_> {
         let late = resource.kind.manage().is_diff_deferred()
             || self.observed.facts.get(&*assessment.host).is_some_and(early);
         let first = pending_predecessors.iter().find(makes_facts).filter(|_| late);
-        if let Some(first) = first {
+        if let Some((first, _)) = first {
             let first = graph.label(*first, self.planner.resources);
             assessment.change = Change::Late(format!("known after {first}"));
         }

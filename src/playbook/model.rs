@@ -40,6 +40,8 @@ pub struct Playbook {
     pub group: Option<GroupId>,
     pub group_span: Range<usize>,
     pub each: Option<Spanned<String>>,
+    /// A template for the scopes of each item's resources.
+    pub scope: Option<Spanned<String>>,
     /// A template with instructions for the operator, which `explain` prints.
     pub manual_steps: Option<Spanned<String>>,
     pub experimental: Option<Experimental>,
@@ -144,6 +146,8 @@ pub struct Step {
     pub limit: Option<ArcStr>,
     /// An expression for the list of items, which overrides the playbook's `each`.
     pub each: Option<Spanned<String>>,
+    /// A template for the scopes of the step's resources, which overrides the playbook's `scope`.
+    pub scope: Option<Spanned<String>>,
     /// Whether the step runs once per item, because an `each` applies and the step refers to `it`.
     pub uses_item: bool,
     pub kind: StepKind,

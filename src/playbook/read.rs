@@ -104,6 +104,7 @@ struct Header {
     when: Option<Text>,
     group: Option<Spanned<GroupId>>,
     each: Option<Text>,
+    scope: Option<Text>,
     manual_steps: Option<Text>,
     experimental: Option<Experimental>,
     /// The digest of the built-in playbook from which this file was copied. Only the `origin` module reads
@@ -140,6 +141,7 @@ macro_rules! raw_step {
             after_all: Vec<Text>,
             limit: Option<ArcStr>,
             each: Option<Text>,
+            scope: Option<Text>,
             // `add_file_steps` has turned these two keys into steps.
             #[serde(rename = "unit_file")]
             _unit_file: Option<String>,
@@ -228,6 +230,7 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
         group_span: header.group.as_ref().map_or_else(|| span.clone(), Spanned::span),
         group: header.group.map(Spanned::into_inner),
         each: header.each,
+        scope: header.scope,
         manual_steps: header.manual_steps,
         experimental: header.experimental,
         source: Arc::clone(source),
@@ -273,6 +276,7 @@ pub(super) fn read_step(
         limit: raw.limit.or(is_package.then(|| "packages".into())),
         uses_item: (playbook_has_each || raw.each.is_some()) && kind.uses_item(),
         each: raw.each,
+        scope: raw.scope,
         kind,
         location: SourceLocation { source: Arc::clone(source), span }.into(),
     })

@@ -13,7 +13,7 @@ use crate::inventory::value::schedule::calendar;
 type Value<'t> = Spanned<DeValue<'t>>;
 
 /// The keys that decide where and when a step runs, which its files share.
-const INHERITED_KEYS: [&str; 4] = ["when", "each", "phase", "once"];
+const INHERITED_KEYS: [&str; 5] = ["when", "each", "scope", "phase", "once"];
 
 /// Inserts the `file` steps before their units, in the array of steps named `array`. Returns their spans.
 pub(super) fn add_file_steps(

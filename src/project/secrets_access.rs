@@ -7,6 +7,7 @@ use super::{external_secrets, state_dir};
 use crate::base::registry::Registry;
 use crate::exec::now;
 use crate::inventory::Inventory;
+use crate::inventory::product::app::gradual_passwords;
 use crate::inventory::product::dr::region_files;
 use crate::project::options::Globals;
 use crate::report::debug_log;
@@ -60,9 +61,18 @@ pub(crate) fn provisional_secrets(file: &Path, cluster: &str) -> Result<Option<S
 /// progress.
 pub(crate) fn template_context(inventory: &Inventory, secrets: Option<&Secrets>) -> serde_json::Value {
     let mut context = inventory.context();
-    context["computed"]["rotating"] = secrets.is_some_and(|secrets| secrets.after_rollout().is_some()).into();
+    context["computed"]["rotating"] = secrets.is_some_and(Secrets::is_rotating_built_ins).into();
     COMPONENT_VARIABLES(inventory, &mut context["computed"]);
     context
+}
+
+/// Returns the values that the nodes are to have.
+pub(crate) fn effective_secrets(
+    stored: Secrets,
+    external: &ExternalValues,
+    inventory: &Inventory,
+) -> Secrets {
+    stored.with_external(external.clone()).holding(&gradual_passwords(inventory, false))
 }
 
 /// The secrets that a command starts with.
@@ -98,7 +108,7 @@ pub(crate) fn load_secrets(
         }
         external => external?,
     };
-    let secrets = stored.map(|stored| stored.with_external(external.clone()));
+    let secrets = stored.map(|stored| effective_secrets(stored, &external, inventory));
     secrets.iter().for_each(debug_log::register_secrets);
     Ok(SecretsAtStart { secrets: secrets.map(Arc::new), external, unavailable: None })
 }

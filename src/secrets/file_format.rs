@@ -95,6 +95,7 @@ pub(super) fn parse(text: &str) -> Result<Secrets, usize> {
         },
         values: wrap_values(disk.values),
         external: BTreeMap::new(),
+        held: BTreeMap::new(),
         previous: disk
             .previous
             .into_iter()

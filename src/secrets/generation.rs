@@ -83,6 +83,7 @@ impl Secrets {
             authority,
             ca_rotation: succession,
             previous: BTreeMap::new(),
+            held: BTreeMap::new(),
             recovered: false,
             ..self.clone()
         };

@@ -16,6 +16,7 @@ mod external;
 mod program;
 mod vault;
 mod generation;
+mod gradual_rotation;
 mod file_format;
 mod recovery;
 mod store;
@@ -35,6 +36,7 @@ use rand::distr::{Alphanumeric, SampleString as _};
 pub use ca_rotation::{CaRotation, CaRotationStage};
 pub use external::{ExternalValues, SecretSource};
 pub use generation::generation_number;
+pub use gradual_rotation::NEXT_SUFFIX;
 pub use recovery::Salvage;
 pub use store::{DecryptionPaths, SecretsFileForm, SecretsStore};
 
@@ -153,6 +155,8 @@ pub struct Secrets {
     external: ExternalValues,
     /// The replaced values that some hosts may still use, newest first.
     previous: BTreeMap<String, Vec<Secret>>,
+    /// The old values that stay in effect during the first stage of a gradual rotation.
+    held: BTreeMap<String, Secret>,
     /// The state of a CA rotation, while one is in progress.
     ca_rotation: Option<CaRotation>,
     /// The names of all generations up to the current one, oldest first.
@@ -170,6 +174,7 @@ impl Secrets {
             values: generate_values(&BUILTIN_SECRETS),
             external: ExternalValues::new(),
             previous: BTreeMap::new(),
+            held: BTreeMap::new(),
             ca_rotation: None,
             generations: Vec::new(),
             recovered: false,
@@ -227,7 +232,8 @@ impl Secrets {
     }
 
     pub fn get(&self, name: &str) -> Option<&Secret> {
-        self.external.get(name).or_else(|| self.values.get(name))
+        let stored = name.trim_end_matches(NEXT_SUFFIX);
+        self.held.get(name).or_else(|| self.external.get(stored)).or_else(|| self.values.get(stored))
     }
 
     /// Returns the name and current value of each secret.
@@ -240,7 +246,10 @@ impl Secrets {
     pub fn mask(&self) -> SecretMask {
         let values = self.iter().map(|(name, value)| (name.to_owned(), value.expose()));
         // The hosts may still have a stored value that an external one overrides.
-        let overridden = self.values.iter().filter(|(name, value)| self.get(name) != Some(value));
+        let overridden = self
+            .values
+            .iter()
+            .filter(|(name, value)| self.external.get(*name).is_some_and(|other| other != *value));
         let previous =
             self.previous.iter().flat_map(|(name, list)| list.iter().map(move |value| (name, value)));
         let previous = previous

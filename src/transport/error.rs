@@ -174,6 +174,9 @@ pub(super) fn unreachable_error(target: &SshTarget, why: &str) -> TransportError
         "sshd closed the connection; possible causes: sshd is starting up, MaxStartups, a firewall, or too \
          many aborted connections (PerSourcePenalties, which expires within a minute)"
             .into()
+    } else if why.contains("login timed out") {
+        "the host accepts connections, but is slow or hangs; if it is slow, raise `connect_timeout` in [ssh]"
+            .into()
     } else if why.contains("common") {
         "sshd and hacluster have no algorithm in common: update OpenSSH on the host".into()
     } else {

@@ -47,6 +47,7 @@ fn closed_connection_and_timeout_have_different_hints() {
         known_hosts: Vec::new(),
         accept_new: false,
         connect_timeout: Duration::from_secs(1),
+        probe_timeout: Duration::ZERO,
         via: None,
         proxy_command: None,
     };

@@ -105,6 +105,18 @@ impl Prober {
         Self { connection: ProberConnection::Open(connection), is_protected: false }
     }
 
+    /// Returns [`SshTarget::probe_timeout`].
+    pub fn timeout(&self) -> Duration {
+        match &self.connection {
+            ProberConnection::OnDemand(target, _) => target.probe_timeout,
+            ProberConnection::Open(connection) => match &**connection {
+                Connection::Ssh(session) => session.target().probe_timeout,
+                #[cfg(test)]
+                _ => Duration::ZERO,
+            },
+        }
+    }
+
     /// Runs a probe. The probe is killed on the host if this future is dropped, `limit` expires or
     /// the connection ends.
     pub async fn probe(&self, text: &ProbeScript, limit: Duration) -> Result<ProbeOutput, TransportError> {

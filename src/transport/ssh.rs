@@ -65,6 +65,10 @@ impl std::fmt::Debug for SshSession {
 }
 
 impl SshSession {
+    pub(super) fn target(&self) -> &SshTarget {
+        &self.inner.target
+    }
+
     /// Connects, checks the host key, logs in, and opens the spare channel in
     /// the background.
     pub async fn open(target: &SshTarget, dialer: &Dialer) -> Result<Self, TransportError> {

@@ -24,6 +24,8 @@ pub struct SshTarget {
     /// The timeout for the key exchange and login together, and separately for opening a channel.
     /// Each jump host has its own timeout.
     pub connect_timeout: Duration,
+    /// The time for each part of a probe, if that is more than the default.
+    pub probe_timeout: Duration,
     /// The jump host through which this host is reached, which may itself be behind another.
     pub via: Option<Arc<SshTarget>>,
     /// A shell command that connects its standard input and output to the host, instead of a socket.
@@ -79,6 +81,7 @@ mod tests {
             known_hosts: vec![],
             accept_new: false,
             connect_timeout: Duration::ZERO,
+            probe_timeout: Duration::ZERO,
             via: None,
             proxy_command: None,
         };

@@ -347,14 +347,17 @@ impl Workspace {
     }
 
     /// Discards the previous values of rotated secrets, and advances a CA rotation to its next phase. Call
-    /// this once every host has the new secrets.
-    pub(crate) fn advance_secrets_rotation(&self, ui: &Ui) -> Result<(), Failure> {
+    /// this once every host has the new secrets. Returns whether the file has changed.
+    pub(crate) fn advance_secrets_rotation(&self, ui: &Ui) -> Result<bool, Failure> {
         if self.secrets.as_ref().is_none_or(|secrets| secrets.after_rollout().is_none()) {
-            return Ok(());
+            return Ok(false);
         }
         let _lock = self.store.lock()?;
         // If the secrets file changed during the run, its new values have not reached any host yet.
-        let now = self.store.load()?.map(|now| now.with_external(self.external_secrets.clone()));
+        let now = self
+            .store
+            .load()?
+            .map(|now| secrets_access::effective_secrets(now, &self.external_secrets, &self.inventory));
         if let Some(now) = now.filter(|now| Some(now) == self.secrets.as_deref())
             && let Some(settled) = now.after_rollout()
         {
@@ -366,12 +369,14 @@ impl Workspace {
                     "Every node has the new secrets. Removed the previous values from {file_name}."
                 )),
             }
+            return Ok(true);
         }
-        Ok(())
+        Ok(false)
     }
 
     fn use_secrets(&mut self, secrets: Secrets) {
-        let secrets = Arc::new(secrets.with_external(self.external_secrets.clone()));
+        let secrets =
+            Arc::new(secrets_access::effective_secrets(secrets, &self.external_secrets, &self.inventory));
         self.renderer = self.renderer_with(Some(Arc::clone(&secrets)));
         self.mask = secrets.mask();
         debug_log::register_secrets(&secrets);

@@ -13,6 +13,7 @@ import csv
 import fcntl
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -56,6 +57,8 @@ WORKER_MIN_SECONDS = 5
 # A container is restarted if it fails this many liveness checks in a row.
 LIVENESS_FAILURES = 6
 LIVENESS_INTERVAL = 10
+ERROR_LINE = r"(?i)(error|exception|fatal|panic|caused by)\b|not found|no such file|permission denied"
+STACK_FRAME = r"\s*(at |from \S+:\d|File \"|\.\.\. \d+ )"
 
 
 def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
@@ -64,6 +67,13 @@ def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
 
 def is_empty_directory(path: Path) -> bool:
     return path.is_dir() and all(entry.name == "lost+found" for entry in path.iterdir())
+
+
+def summarize_log(log: str) -> str:
+    """Returns the first and the last errors of a log, and its end. A stack trace would push the cause out of view."""
+    lines = [line for line in log.splitlines() if line.strip() and not re.match(STACK_FRAME, line)]
+    errors = list(dict.fromkeys(line for line in lines[:-8] if re.search(ERROR_LINE, line)))
+    return "".join(f"{line}\n" for line in [*errors[:2], *errors[2:][-2:], *["..."] * bool(errors), *lines[-8:]])
 
 
 def migration_of(settings: Settings | None) -> list[Any] | None:
@@ -104,6 +114,20 @@ class App:
 
     def container(self, purpose: str) -> str:
         return f"app-{self.name}.{purpose}"
+
+    def with_files(self, purpose: str, settings: Settings) -> Settings:
+        """Writes a container's configuration files, and returns its settings with their mounts.
+
+        Every user of the container can read the files. On the node, only root can enter their directory.
+        """
+        mounts = {}
+        for index, (target, text) in enumerate(settings.get("files", {}).items()):
+            path = self.runtime / "files" / f"{purpose}.{index}"
+            path.parent.mkdir(0o700, parents=True, exist_ok=True)
+            write_durably(path, text, 0o444)
+            mounts[target] = str(path)
+        read_only = [*settings.get("read_only_volumes", []), *mounts]
+        return settings | {"volumes": settings["volumes"] | mounts, "read_only_volumes": read_only}
 
     def query_proxy(self, command: str) -> str:
         """Sends a command to HAProxy. A stopped proxy calls `route` when it starts, so that is not an error."""
@@ -247,8 +271,10 @@ class App:
         pending = self.replaced_volumes(settings)
         settings["volumes"] = {to: source for to, source in settings["volumes"].items() if to not in pending}
         settings["env"] |= settings["migration_env"]
+        settings["files"] = settings.get("migration_files", settings.get("files", {}))
         with self.writing_data():
             self.create_volume_directories(settings)
+            settings = self.with_files("migrate", settings)
             status = run_to_completion(self.container("migrate"), settings, settings["migrate"], int(seconds))
         if status:
             self.history.add_release(self.history.releases(), image, is_ok=False)
@@ -265,8 +291,9 @@ class App:
             capture("systemctl", "stop", self.unit(slot))
             capture("systemctl", "reset-failed", self.unit(slot))
             capture("journalctl", "--sync")
-            log = capture("journalctl", "-qocat", "-n12", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(slot)}")
-            raise Failure(f"{log.stdout}{self.settings(slot)['image']} did not become healthy; {outcome}")
+            selection = ["-n2000", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(slot)}"]
+            log = summarize_log(capture("journalctl", "-qocat", *selection).stdout)
+            raise Failure(f"{log}{self.settings(slot)['image']} did not become healthy; {outcome}")
 
     def replace(self, settings: Settings) -> None:
         """Starts the unused slot with `settings`, and stops the other."""
@@ -307,6 +334,15 @@ class App:
                 self.history.add_release(earlier, settings["image"], is_ok=self.current() == settings)
         self.history.remove_unused()
 
+    def forget(self) -> None:
+        """Deletes the images and the stored settings of an application that has left this node. Its volumes stay."""
+        capture("systemctl", "stop", *map(self.unit, SLOTS))
+        others = [History(state.name) for state in STATE.glob("*") if state != self.state]
+        needed = [other.needed() for other in others if (CONFIG / f"{other.name}.json").exists()]
+        for image in (self.history.fetched() | self.history.needed()).difference(*needed):
+            capture("sh", "-c", 'docker image rm -- "$1"', "sh", image)  # Docker may be gone too.
+        capture("rm", "-rf", self.state, self.runtime)
+
     def is_healthy(self) -> bool:
         settings = self.settings(self.released_slot())
         if error := health_error(settings, settings["address"]):
@@ -323,7 +359,7 @@ class App:
             pass
 
     def run_slot(self, slot: str) -> None:
-        settings = self.settings(slot)
+        settings = self.with_files(slot, self.settings(slot))
         # A power failure leaves the stopped container behind.
         capture("docker", "rm", "--force", "--volumes", self.container(slot))
         publish = [f"--publish={SLOTS[slot]}:{settings['node_port']}:{settings['port']}"]
@@ -385,7 +421,7 @@ class App:
             if accepts_connections(node["address"], settings["node_port"]):
                 print(f"skipped, because {node['name']} runs the job")
                 return
-        container = self.container(f"job-{name}")
+        container, settings = self.container(f"job-{name}"), self.with_files(f"job-{name}", settings)
         capture("docker", "rm", "--force", "--volumes", container)
         with self.writing_data():
             if status := run_to_completion(container, settings, job["command"], job["timeout"]):
@@ -402,7 +438,7 @@ class App:
     def run(self, streams: str, *command: str) -> None:
         container, settings = self.container(f"run-{os.getpid()}"), self.settings(self.released_slot())
         self.require_data()
-        os.execvp("docker", docker_run(container, settings, [streams], list(command)))
+        os.execvp("docker", docker_run(container, self.with_files("run", settings), [streams], list(command)))
 
     def restart(self) -> None:
         settings = self.settings(self.released_slot())
@@ -425,6 +461,7 @@ class App:
 
 COMMANDS = ["pull", "is-migrated", "migrate", "is-released", "release", "is-healthy", "start", "route", "run-slot"]
 COMMANDS += ["admit", "drain", "remove", "run-job", "exec", "report", "load", "attach", "run", "restart", "releases"]
+COMMANDS += ["forget"]
 
 
 def main(arguments: list[str]) -> int | str:

@@ -570,6 +570,7 @@ class Project:
             self.mark_active()
             self.compose("up", "--detach", "--remove-orphans", "--wait", f"--wait-timeout={HEALTH_SECONDS}")
             self.record_start()
+            execute("docker", "image", "prune", "--force", self.label)
 
     def load(self, archive: str) -> None:
         """Replaces the project's data with any archive."""
@@ -619,8 +620,29 @@ class Project:
         if not (has_received or peer.get("newest") or peer.get("has_latest_data")):
             raise Failure(f"no other node has a copy of {self.name}")
 
+    def containers(self) -> list[Json]:
+        return [json.loads(line) for line in self.compose("ps", "--all", "--format=json").splitlines()]
+
+    def stopped_services(self) -> None:
+        """Prints the services that should run and do not. A backup or restore stops them on purpose."""
+        if self.is_locked() or not (self.directory / "compose.yaml").exists():
+            return
+        try:
+            containers, services = self.containers(), self.config()["services"]
+        except Failure:
+            print("Compose cannot list the containers")
+            return
+        for name, service in services.items() if not self.is_locked() else []:
+            own = [one for one in containers if one["Service"] == name and "oneoff=True" not in one["Labels"]]
+            may_finish = service.get("restart") not in ("always", "unless-stopped")
+            if not own and not may_finish and service.get("deploy", {}).get("replicas", service.get("scale", 1)):
+                print(f"the service {name} has no container")
+            for one in own:
+                if one["State"] in ("created", "dead", "exited") and (one["ExitCode"] or not may_finish):
+                    print(f"the service {name} has stopped with status {one['ExitCode']}")
+
     def is_healthy(self) -> None:
-        containers = [json.loads(line) for line in self.compose("ps", "--all", "--format=json").splitlines()]
+        containers = self.containers()
         if not any(container["State"] == "running" for container in containers):
             raise Failure("no container is running")
         for container in containers:
@@ -695,7 +717,7 @@ def serve() -> None:
 
 
 COMMANDS = ["pull", "up", "down", "mark-standby", "is-healthy", "back-up", "restore", "accept"]
-COMMANDS += ["can-hand-over", "has-copy", "omitted", "dump", "load", "check-file"]
+COMMANDS += ["can-hand-over", "has-copy", "omitted", "dump", "load", "check-file", "stopped-services"]
 
 if __name__ == "__main__":
     os.umask(0o077)

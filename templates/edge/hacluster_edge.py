@@ -43,6 +43,11 @@ CURL_TIMED_OUT = 28
 CERTIFICATE = re.compile("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 # `apply` requests a new certificate if the renewal timer has left less validity than this.
 MIN_VALID_SECONDS = 86400
+SECURITY_HEADERS = {
+    "strict-transport-security": "max-age=31536000",
+    "x-frame-options": "sameorigin",
+    "referrer-policy": "strict-origin-when-cross-origin",
+}
 
 Settings = Json
 
@@ -109,6 +114,16 @@ def is_serving(route: Settings, upstream: str) -> bool:
     return accepts_connections(address, int(port))
 
 
+def follows_project(old: Settings, new: Settings) -> bool:
+    """Returns whether the route moves with a Compose project, which starts only after its old node has stopped."""
+    moves = re.findall(r"(\S+)>(\S+):(\d+)-(\d+)", os.environ.get("MOVES", ""))
+    return any(
+        address == source and int(first) <= int(port) <= int(last) and f"{target}:{port}" in new["upstreams"]
+        for address, port in (upstream.split(":") for upstream in old["upstreams"])
+        for source, target, first, last in moves
+    )
+
+
 def check_settings(path: str) -> None:
     """Rejects a change that would leave a working [[route]] without a healthy upstream."""
     if not (RUNTIME / "edge.json").exists():
@@ -117,7 +132,7 @@ def check_settings(path: str) -> None:
     for new in read_settings(Path(path))["routes"]:
         old = loaded.get(new["name"], new)
         is_upgrade = "host" not in old and (old["upstreams"], old["health"]) == (new["upstreams"], new["health"])
-        if old == new or not (is_upgrade or new["name"].startswith("route-")):
+        if old == new or follows_project(old, new) or not (is_upgrade or new["name"].startswith("route-")):
             continue
         is_new_serving = any(is_serving(new, upstream) for upstream in new["upstreams"])
         if is_new_serving or not any(is_serving(old, upstream) for upstream in old["upstreams"]):
@@ -291,12 +306,27 @@ def healthy_upstreams(settings: Settings) -> dict[str, list[str]]:
     return healthy
 
 
+def replaced_headers(settings: Settings, healthy: dict[str, list[str]]) -> dict[str, list[str]]:
+    """Returns, by route, the server's own security headers that Traefik replaces with other values."""
+    found = {}
+    for route in settings["routes"] if settings["proxy"] == "traefik" else []:
+        for upstream in healthy[route["name"]][:1] if route["options"].get("security_headers") else []:
+            request = ["-H", f"Host: {route.get('host', route['names'][0])}", "-H", "X-Forwarded-Proto: https"]
+            head = curl("-m1", "-D-", "-o", "/dev/null", *request, upstream + (route["health"] or route["path"])).stdout
+            own = re.findall(r"(?m)^([\w-]+): *(.*?)\s*$", head.lower())
+            if names := [name for name, value in own if SECURITY_HEADERS.get(name, value) != value]:
+                found[route["name"]] = names
+    return found
+
+
 def report() -> None:
     """Prints the state that `hacluster status` shows."""
     settings = read_settings(RUNTIME / "edge.json")
     end = capture("openssl", "x509", "-noout", "-enddate", "-in", RUNTIME / "tls.pem").stdout.strip().partition("=")[2]
+    healthy = healthy_upstreams(settings)
     state = {
-        "healthy_upstreams": healthy_upstreams(settings),
+        "healthy_upstreams": healthy,
+        "replaced_headers": replaced_headers(settings, healthy),
         "valid_days": int((ssl.cert_time_to_seconds(end) - time.time()) // 86400),
         "is_placeholder": bool(settings["acme"]) and not (STATE / "issued.pem").exists(),
     }

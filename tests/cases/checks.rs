@@ -13,7 +13,7 @@ fn read(text: &str) -> Result<Check, String> {
 }
 
 fn probe(needs: &Needs) -> Facts {
-    let output = Command::new("perl").args(["-e", &probe_program(needs, "b7c1e0")]).output().unwrap();
+    let output = Command::new("perl").args(["-e", &probe_program(needs, "b7c1e0", 10)]).output().unwrap();
     parse_facts(&String::from_utf8_lossy(&output.stdout), needs, "b7c1e0").unwrap()
 }
 

@@ -96,6 +96,47 @@ fn the_examples_of_0_2_0_work_with_copies_of_all_its_files() {
     }
 }
 
+/// Copies of all files together hide a changed interface between two templates.
+#[test]
+fn each_changed_template_works_alone_in_the_examples_that_have_applications() {
+    let project = project_with_examples();
+    let is_changed = |(path, text): &(String, String)| {
+        let has_interface = ["{% macro", "{% from", "{% include"].iter().any(|tag| text.contains(tag));
+        path.starts_with("templates/")
+            && has_interface
+            && fs::read_to_string(root().join(path)).ok().as_ref() != Some(text)
+    };
+    let changed = ["9009f3a2", "c5a994d0"].into_iter().flat_map(files).filter(is_changed);
+    let (always, others): (Vec<_>, Vec<_>) =
+        changed.partition(|(path, _)| path.ends_with("app/environment.j2"));
+    for (path, text) in always.into_iter().chain(sample(others, 30)) {
+        write(&project, &path, &text);
+        for name in ["two-servers.toml", "three-nodes.toml", "three-sites.toml"] {
+            let ended = project.run(&["--file", name, "validate"]);
+            assert_eq!(ended.code, 0, "{path} in {name}: {}", ended.err);
+        }
+        fs::remove_file(project.path().join(path)).unwrap();
+    }
+}
+
+#[test]
+fn a_copy_that_would_ignore_a_protection_is_refused() {
+    let inventory = format!(
+        "{VALID_INVENTORY}[docker]\n[edge]\nproxy = 'haproxy'\ntrusted_proxies = ['10.0.0.0/8']\ntrusted_proxies_only = true\n\
+         [[app]]\nname = 'web'\nimage = 'a/b:1'\nnames = ['a.example.org']\nenv.KEY = 'secret://key'\n"
+    );
+    for (release, template, is_refused) in [
+        ("9009f3a2", "edge/haproxy.cfg.j2", true),
+        ("9009f3a2", "app/environment.j2", true),
+        ("9009f3a2", "edge/routes.json.j2", false),
+        ("c5a994d0", "", false),
+    ] {
+        let project =
+            with_copies(&inventory, release, |path| path.starts_with(&format!("templates/{template}")));
+        assert_eq!(codes(&problems(&project, &["validate"])).contains(&"HAC-E151"), is_refused, "{template}");
+    }
+}
+
 #[test]
 fn an_edited_copy_of_every_playbook_of_0_2_0_replaces_it() {
     for (path, text) in files("9009f3a2") {

@@ -69,6 +69,7 @@ async fn connect_to_hosts(cache: &Path) -> Result<BTreeMap<String, Arc<Connectio
         known_hosts: vec![cache.join("known_hosts")],
         accept_new: false,
         connect_timeout: Duration::from_secs(10),
+        probe_timeout: Duration::ZERO,
         via: None,
         proxy_command: None,
     };

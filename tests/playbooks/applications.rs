@@ -237,3 +237,108 @@ fn kubernetes_expands_the_variables_of_a_service() {
             .contains("//$(KUBERNETES_SERVICE_HOST)")
     );
 }
+
+#[test]
+fn the_second_login_of_a_rotation_has_the_rules_and_settings_of_its_user() {
+    let rule = "[[postgres.hba]]\nuser = 'web'\ndatabase = 'all'\naddress = '10.0.0.0/8'\nmethod = 'reject'";
+    let user = "[[postgres.user]]\nname = \"web\"";
+    let gradual = |app: &str| {
+        text(DOCKER, app)
+            .replace(user, &format!("{user}\ngradual_rotation = true\nparameters.work_mem = '8MB'"))
+    };
+    let parse = |app: &str| inventory::parse("cluster.toml", gradual(app).as_bytes());
+    let cluster = Cluster::from_inventory(parse(&format!("database = 'web'\n{rule}")).unwrap());
+    assert_eq!(
+        cluster.inventory.context()["computed"]["postgres_hba"][1],
+        "hostssl all web_rotation 10.0.0.0/8 reject"
+    );
+    assert!(
+        cluster
+            .file_text("node1/file:/etc/pgbouncer/pg_hba.conf")
+            .contains(r#""web","web_rotation" 10.0.0.0/8 reject"#)
+    );
+    for setting in ["role", "work_mem"] {
+        assert!(
+            cluster.resources.iter().any(|one| one.id.ends_with(&format!(":{setting} for web_rotation")))
+        );
+    }
+    assert!(!parse("").unwrap().context().to_string().contains("web_rotation"));
+    for password in ["${hacluster.DATABASE_PASSWORD}", "secret://postgres-web"] {
+        assert!(
+            parse(&format!("database = 'web'\nenv.P = '{password}'"))
+                .unwrap_err()
+                .to_string()
+                .contains("HAC-E468")
+        );
+    }
+}
+
+#[test]
+fn a_migrated_image_has_no_migration_on_any_runtime() {
+    for runtime in [DOCKER, NOMAD, KUBERNETES] {
+        let migrates = |image| {
+            let cluster = cluster(runtime, &format!("migrate = ['m']\nmigrated_image = '{image}'"));
+            cluster.resources.iter().any(|resource| resource.step == "migration")
+        };
+        assert!(!migrates("a/b:1") && migrates("a/b:0"), "{runtime}");
+    }
+}
+
+#[test]
+fn a_migration_holds_back_only_the_applications_of_its_database() {
+    let worker = |name, database| {
+        format!("[[app]]\nname = '{name}'\nimage = 'a/{name}:1'\nworker = true\ndatabase = '{database}'\n")
+    };
+    for (runtime, release) in [(DOCKER, "release"), (NOMAD, "application"), (KUBERNETES, "objects")] {
+        let cluster = cluster(
+            runtime,
+            &format!(
+                "database = 'web'\nmigrate = ['m']\n{}{}",
+                worker("tasks", "web"),
+                worker("wiki", "wiki")
+            ),
+        );
+        let find = |step, scope| {
+            cluster.resources.iter().find(|one| one.step == step && one.scope() == Some(scope)).unwrap()
+        };
+        let is_independent = |scope| find(release, scope).is_independent_of(find("migration", "app-web"));
+        assert_eq!(["app-web", "app-tasks", "app-wiki"].map(is_independent), [false, false, true]);
+    }
+}
+
+#[test]
+fn a_mistake_in_a_configuration_file_is_reported_with_its_line() {
+    use crate::overrides::{problems, write};
+    for runtime in [DOCKER, KUBERNETES] {
+        let project =
+            crate::cli::TestProject::new(&text(runtime, "files = { '/etc/web.yaml' = 'web.yaml' }"));
+        let errors = || {
+            problems(&project, &["validate"])
+                .into_iter()
+                .filter(|line| line.starts_with("HAC-E"))
+                .collect::<String>()
+        };
+        assert!(errors().contains("cannot read web.yaml"), "{}", errors());
+        for (line, code) in [("${hacluster.NONE}", "HAC-E461"), ("${secret://a", "HAC-E467")] {
+            write(&project, "web.yaml", &format!("a: 1\nb: {line}\n"));
+            assert!(errors().starts_with(code) && errors().contains("line 2 of web.yaml"), "{}", errors());
+        }
+        write(&project, "web.yaml", "port: ${hacluster.PORT}\nkey: ${secret://key} {{ text }}\n");
+        assert_eq!(errors(), "");
+        assert!(
+            problems(&project, &["validate"]).iter().any(|line| line.contains("the secret key has no value"))
+        );
+    }
+}
+
+#[test]
+fn values_of_earlier_releases_are_accepted_and_near_misses_are_not() {
+    let is_valid = |app: &str| inventory::parse("cluster.toml", text(KUBERNETES, app).as_bytes()).is_ok();
+    assert!(is_valid("cors_origins = ['file://']\nmigrated_image = 'MYREG/a/b:1'"));
+    assert!(codes(DOCKER, "volumes = { '/data' = '/srv/data:ro,z' }").contains(&"HAC-E030"));
+    assert!(
+        codes(DOCKER, "database = 'web'\nenv.A = 'jdbc:${hacluster.DATABASE_URL}'").contains(&"HAC-W464")
+    );
+    assert!(codes(DOCKER, "env.'#A' = 'x'").contains(&"HAC-W098"));
+    assert!(codes(KUBERNETES, "quota.pods = '3'").contains(&"HAC-W098"));
+}

@@ -95,6 +95,7 @@ impl TestSshd {
             known_hosts: vec![self.path("known_hosts")],
             accept_new: false,
             connect_timeout: SECONDS(5),
+            probe_timeout: Duration::ZERO,
             via: None,
             proxy_command: None,
         }

@@ -199,6 +199,7 @@ async fn closed_or_unresponsive_port_is_reported_as_unreachable() {
             known_hosts: vec!["/nonexistent".into()],
             accept_new: false,
             connect_timeout: Duration::from_millis(200),
+            probe_timeout: Duration::ZERO,
             via: None,
             proxy_command: None,
         };

@@ -1,6 +1,6 @@
 //! `app deploy` and `app rollback`, which change `image` in the inventory and then apply it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -20,11 +20,23 @@ use crate::connection::connect;
 use crate::inventory::Inventory;
 use crate::inventory::product::app::{DockerApp, built_in_apps};
 use crate::inventory::tables::DeclaredTable;
+use crate::playbook::expand::Resource;
 use crate::project::options::Globals;
 use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+
+/// The version to release.
+#[derive(Clone, Copy)]
+struct Version<'a> {
+    /// The image, or `None` for the current source.
+    image: Option<&'a str>,
+    /// Whether the database has seen this image's migrations, and possibly later ones.
+    is_migrated: bool,
+}
+
+type Edit = (Range<usize>, String);
 
 pub(super) fn deploy(ui: &Ui, globals: &Globals, args: &DeployArgs) -> Result<Exit, Failure> {
     let secrets_access = if args.version.is_some() { SecretsAccess::Skip } else { SecretsAccess::IfReadable };
@@ -38,9 +50,11 @@ pub(super) fn deploy(ui: &Ui, globals: &Globals, args: &DeployArgs) -> Result<Ex
             Some(block_on(current_build_of_tag(ui, &workspace, name))??.unwrap_or_else(|| current.to_owned()))
         }
     };
+    let is_migrated = image.as_deref() == Some(app.table.text("migrated_image"));
     let options =
         ApplyArgs { auto_approve: args.auto_approve, ..ApplyArgs::for_command(format!("app deploy {name}")) };
-    let exit = release(ui, globals, &workspace.inventory, &app, image.as_deref(), &options)?;
+    let exit =
+        release(ui, globals, &workspace, &app, Version { image: image.as_deref(), is_migrated }, options)?;
     if exit == Exit::Error {
         ui.note(&format!(
             "If the release itself failed, `{HACLUSTER} app rollback {name}` returns to the previous image."
@@ -66,7 +80,7 @@ pub(super) fn rollback(ui: &Ui, globals: &Globals, args: &AppRollbackArgs) -> Re
         auto_approve: args.auto_approve,
         ..ApplyArgs::for_command(format!("app rollback {name}"))
     };
-    release(ui, globals, &workspace.inventory, &app, Some(image), &options)
+    release(ui, globals, &workspace, &app, Version { image: Some(image), is_migrated: true }, options)
 }
 
 /// Returns `version` if it is an image, and otherwise `image` with that tag.
@@ -98,40 +112,100 @@ async fn current_build_of_tag(ui: &Ui, workspace: &Workspace, name: &str) -> Res
     Ok((!is_current).then(|| format!("{}@{digest}", tagged(image))))
 }
 
-/// Sets or removes `image` for `app` and the applications that share its image, and applies the inventory. The edit is
-/// undone if the run does not start.
+/// Sets or removes `image` for `app` and the applications that share its image, and applies the inventory without the
+/// other applications. The edit is undone if the run does not start.
 fn release(
     ui: &Ui,
     globals: &Globals,
-    inventory: &Inventory,
+    workspace: &Workspace,
     app: &Application<'_>,
-    image: Option<&str>,
-    options: &ApplyArgs,
+    version: Version<'_>,
+    mut options: ApplyArgs,
 ) -> Result<Exit, Failure> {
-    let file = &globals.file;
+    let (file, inventory) = (&globals.file, &workspace.inventory);
     let file_error =
         |error| Failure::new(Reason::Internal, format!("cannot edit {}: {error}", file.display()));
     // The inventory's own text has its comments redacted, but the same offsets.
     let original = plain_file::read_text(file, MAX_FILE_BYTES).map_err(file_error)?;
     let mut apps = built_in_apps(inventory);
     apps.retain(|other| other.text("image") == app.table.text("image"));
-    let mut text = original.clone();
-    for other in apps.iter().rev() {
-        if let Some((span, replacement)) = image_edit(inventory, other, &original, image)? {
-            text.replace_range(span, &replacement);
-        }
+    let (mut text, mut edits) = (original.clone(), Vec::new());
+    for other in &apps {
+        edits.extend(image_edit(inventory, other, &original, version.image)?);
+        edits.extend(migration_edit(
+            inventory,
+            other,
+            &original,
+            version.image.filter(|_| version.is_migrated),
+        ));
     }
+    edits.sort_by_key(|(span, _)| (span.start, span.end));
+    for (span, replacement) in edits.into_iter().rev() {
+        text.replace_range(span, &replacement);
+    }
+    options.select.exclude = other_scopes(workspace, &apps);
     if text == original {
-        return apply::run(ui, globals, options);
+        return apply::run(ui, globals, &options);
     }
     node::write_inventory(inventory, file, &text, "with this version")?;
     let names = apps.iter().map(|app| app.text("name")).collect::<Vec<_>>().join(", ");
-    let version = image.unwrap_or("the current source");
+    let version = version.image.unwrap_or("the current source");
     ui.print(&format!("{} now names {version} for {names}.\n", file.display()))?;
-    apply::run(ui, globals, options).or_else(|failure| {
+    apply::run(ui, globals, &options).or_else(|failure| {
         replace_file(file, &original).map_err(file_error)?;
         Err(failure.hint(format!("{} has its previous version again", file.display())))
     })
+}
+
+/// Returns the patterns of all applications and Compose projects except for `apps`.
+fn other_scopes(workspace: &Workspace, apps: &[DeclaredTable<'_>]) -> Vec<String> {
+    let is_other = |scope: &&str| match scope.strip_prefix("app-") {
+        Some(name) => apps.iter().all(|app| app.text("name") != name),
+        None => scope.starts_with("compose-"),
+    };
+    let scopes: BTreeSet<&str> =
+        workspace.resources.iter().filter_map(Resource::scope).filter(is_other).collect();
+    scopes.into_iter().map(|scope| format!("scope:{scope}")).collect()
+}
+
+/// Returns the replacement in `text` that sets or removes `migrated_image` of an application with a migration.
+fn migration_edit(
+    inventory: &Inventory,
+    app: &DeclaredTable<'_>,
+    text: &str,
+    image: Option<&str>,
+) -> Option<Edit> {
+    const KEY: &str = "migrated_image";
+    let written = |key: &str| {
+        let location = inventory.written(&app.path_of(key))?.resolved();
+        Arc::ptr_eq(&location.source, inventory.source()).then_some(location.span)
+    };
+    // A user's copy of the playbook may lack the key.
+    let image = app
+        .values
+        .get(KEY)
+        .and(image)
+        .filter(|_| !app.texts("migrate").is_empty())
+        .map(toml_edit::Value::from);
+    let has_own_line = |value: &Range<usize>| {
+        let line = line_of(text, value.start);
+        let rest = text[value.end..line.end.max(value.end)].trim();
+        text[line.start..value.start].matches('=').count() == 1 && (rest.is_empty() || rest.starts_with('#'))
+    };
+    match (written(KEY), image) {
+        (Some(span), Some(image)) => Some((span, image.to_string())),
+        (Some(span), None) => has_own_line(&span).then(|| (line_of(text, span.start), String::new())),
+        (None, image) => {
+            let (image, sibling) = (image?, written("image").or_else(|| written("build"))?);
+            let (start, newline) =
+                (line_of(text, sibling.start).start, if text.contains("\r\n") { "\r\n" } else { "\n" });
+            Some(if has_own_line(&sibling) {
+                (start..start, format!("{KEY} = {image}{newline}"))
+            } else {
+                (sibling.end..sibling.end, format!(", {KEY} = {image}"))
+            })
+        }
+    }
 }
 
 /// Returns the replacement in `text` that gives `app` this `image`, or removes its `image`.
@@ -140,7 +214,7 @@ fn image_edit(
     app: &DeclaredTable<'_>,
     text: &str,
     image: Option<&str>,
-) -> Result<Option<(Range<usize>, String)>, Failure> {
+) -> Result<Option<Edit>, Failure> {
     let written = |key: &str| inventory.written(&app.path_of(key)).map(|location| location.resolved());
     let is_pinned = written("image").is_some();
     let Some(location) = written("image").or_else(|| written("build")) else { return Ok(None) };

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::runtime::block_on;
+use crate::component::app::impact;
 use crate::component::app::operations::Application;
 use crate::component::app::releases::{self, Release};
 use crate::component::pgbackrest::cluster_zone;
@@ -96,12 +97,15 @@ impl History {
 
 pub(super) fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
     let (apps, mut rows, mut exit) = (Application::all(workspace), Vec::new(), Exit::Clean);
+    let mut holds = String::new();
     for (app, history) in apps.iter().zip(History::read(ui, workspace, &apps)?) {
         let (name, current) = (app.name(), history.current());
         let names = app.table.texts("names").into_iter().filter(|_| app.table.values["worker"] != true);
         let urls: Vec<String> =
             names.map(|host| format!("https://{host}{}", app.table.text("path"))).collect();
-        ui.json(&json!({ "type": "app", "name": name, "released": current, "unknown": history.unknown, "urls": urls }))?;
+        let hold = impact::hold(&workspace.inventory, &app.table);
+        ui.json(&json!({ "type": "app", "name": name, "released": current, "unknown": history.unknown, "urls": urls, "is_held": hold.is_some() }))?;
+        holds.extend(hold.map(|text| format!("{text}.\n")));
         let row = |image: &str, nodes: &[&str]| {
             vec![name.to_owned(), sanitize_line(image), nodes.join(","), urls.join(" ")]
         };
@@ -110,6 +114,7 @@ pub(super) fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
         exit = exit.max(history.report_unknown(ui, name));
     }
     let table = format_table(&["APP", "RELEASED", "NODES", "URL"], &rows);
+    let table = if holds.is_empty() { table } else { format!("{}\n\n{holds}", table.trim_end()) };
     ui.print(if apps.is_empty() { "The inventory has no applications." } else { &table })?;
     Ok(exit)
 }

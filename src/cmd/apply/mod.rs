@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::{consent, plan, validate};
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::runtime::block_on;
 use crate::component::app::image::delivery::ImageDelivery;
@@ -29,6 +30,7 @@ use crate::report::component_progress::ComponentProgress;
 use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
+use crate::secrets::Secrets;
 use crate::transport::Connection;
 use crate::workspace::Workspace;
 use crate::workspace::checks::limits;
@@ -74,13 +76,40 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         missing.trust(ui, &workspace)?;
     }
     let exit = block_on(plan_and_apply(ui, &mut workspace, args, options, saved.as_ref(), confirm))??;
-    if is_full_apply
-        && exit == Exit::Clean
-        && !shared_secrets::waits_for_other_region(ui, globals, &workspace)
-    {
-        workspace.advance_secrets_rotation(ui)?;
+    continue_rotation(ui, globals, args, &workspace, is_full_apply && exit == Exit::Clean)
+        .map(|next| next.unwrap_or(exit))
+}
+
+/// Advances the rotation of secrets after a complete run. Returns the result of the second run that a gradual
+/// rotation takes.
+fn continue_rotation(
+    ui: &Ui,
+    globals: &Globals,
+    args: &ApplyArgs,
+    workspace: &Workspace,
+    is_complete: bool,
+) -> Result<Option<Exit>, Failure> {
+    let has_advanced = is_complete
+        && !shared_secrets::waits_for_other_region(ui, globals, workspace)
+        && workspace.advance_secrets_rotation(ui)?;
+    let held = workspace.secrets.as_deref().map(Secrets::held_names).unwrap_or_default().join(", ");
+    if held.is_empty() {
+        return Ok(None);
     }
-    Ok(exit)
+    let mut second = Ok(None);
+    if has_advanced {
+        ui.note(&format!(
+            "No application uses the old value of {held} any more. The second stage replaces it."
+        ));
+        second = run(ui, globals, args).map(Some);
+    }
+    if !matches!(second, Ok(Some(Exit::Clean))) {
+        let state = if has_advanced { "may still work" } else { "still works" };
+        ui.print_error(&format!(
+            "Pending: the rotation of {held}. The old password {state}, until `{HACLUSTER} apply` has succeeded without a selection or a saved plan."
+        ));
+    }
+    second
 }
 
 /// Returns the options for applying `selection`, with the diff setting and permissions of `options`.

@@ -3,10 +3,11 @@
 //! The work is done on the nodes, by the script and the units that `[data_backup]` installs. `restore` has
 //! the commands that change a store's data, and `status` the lines that `hacluster status` shows.
 
+mod list;
 mod restore;
 pub(crate) mod args;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -26,7 +27,6 @@ use crate::project::options::Globals;
 use crate::project::secrets_access::SecretsAccess;
 use crate::report::Reporter;
 use crate::report::error::{Exit, Failure, Reason};
-use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 
@@ -38,7 +38,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &DataCommand) -> Result<E
     let selected = |args: &StoreSelection| select(&workspace, args.store.as_deref(), args.on.as_deref());
     block_on(async {
         match command {
-            DataCommand::List(args) => list(ui, &workspace, &selected(args)?).await,
+            DataCommand::List(args) => list::run(ui, &workspace, args).await,
             DataCommand::Backup(args) => run_units(ui, &workspace, &selected(args)?, "backup").await,
             DataCommand::Test(args) => run_units(ui, &workspace, &selected(args)?, "test").await,
             DataCommand::Restore(args) => restore::restore(ui, &workspace, args).await,
@@ -139,33 +139,6 @@ impl Backup {
     fn time_text(&self) -> String {
         Timestamp::from_second(self.time).unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
     }
-}
-
-async fn list(ui: &Ui, workspace: &Workspace, stores: &[&Store]) -> Result<Exit, Failure> {
-    let nodes = Nodes::connect(ui, workspace, stores).await?;
-    let mut readers: BTreeMap<&str, &Store> = BTreeMap::new();
-    for store in stores {
-        let reader = readers.entry(&store.name).or_insert(store);
-        if !nodes.connections.contains_key(&reader.node) {
-            *reader = store;
-        }
-    }
-    let (mut rows, mut exit) = (Vec::new(), Exit::Clean);
-    for (name, store) in readers {
-        let backups = nodes.backups(store).await?;
-        ui.json(&json!({ "type": "data_backups", "store": name, "backups": backups }))?;
-        rows.extend(
-            backups
-                .iter()
-                .map(|one| vec![name.to_owned(), one.id.clone(), one.time_text(), one.node.clone()]),
-        );
-        if backups.is_empty() {
-            rows.push(vec![name.to_owned(), "none".to_owned()]);
-            exit = Exit::Differs;
-        }
-    }
-    ui.print(&format_table(&["STORE", "BACKUP", "TAKEN AT", "NODE"], &rows))?;
-    Ok(exit)
 }
 
 /// Runs the `backup` or `test` unit of each store, on one node at a time. A failure does not skip the other stores.

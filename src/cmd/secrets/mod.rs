@@ -21,6 +21,7 @@ use serde_json::json;
 
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::secrets::args::SecretsCommand;
+use crate::inventory::product::app::gradual_passwords;
 use crate::inventory::{Inventory, nearest};
 use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure, Reason};
@@ -85,7 +86,8 @@ impl LoadedSecrets {
     /// Writes the new secrets, and reports the changed `names` in the JSON output.
     fn save(&self, ui: &Ui, after: &Secrets, names: &[&str]) -> Result<(), Failure> {
         let is_new = self.store.form()?.is_none();
-        self.store.replace(after)?;
+        // The plan suggests `gradual_rotation`, which must then still find the old password.
+        self.store.replace(&after.remembering(&self.secrets, &gradual_passwords(&self.inventory, true)))?;
         if is_new {
             ui.note(&format!(
                 "Created {} with new secrets. {}",

@@ -161,6 +161,7 @@ mod tests {
             known_hosts: vec!["/k".into()],
             accept_new: false,
             connect_timeout: Duration::ZERO,
+            probe_timeout: Duration::ZERO,
             via: via.map(Arc::new),
             proxy_command: None,
         };

@@ -8,8 +8,7 @@ use serde_json::json;
 use crate::base::problem::{Problem, Problems};
 use crate::component::postgres::operations::tuning_report::untuned_hint;
 use crate::connection::local_files;
-use crate::inventory::Inventory;
-use crate::inventory::Votes;
+use crate::inventory::{Host, Inventory, Votes};
 use crate::project::build::Build;
 use crate::project::options::Globals;
 use crate::project::secrets_access::SecretsAccess;
@@ -40,6 +39,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
         "type": "valid",
         "cluster": workspace.name(),
         "hosts": hosts,
+        "nodes": workspace.hosts.iter().map(node).collect::<Vec<_>>(),
+        "ssh_key": workspace.inventory.ssh.key,
         "resources": resources,
         "votes": votes.layout(),
         "voters": votes.hosts,
@@ -61,6 +62,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
         describe_votes(&votes)
     ))?;
     Ok(Exit::Clean)
+}
+
+fn node(host: &Host) -> serde_json::Value {
+    json!({ "name": host.name, "address": host.address, "subnet": host.subnet, "is_nas": host.is_nas, "roles": host.roles })
 }
 
 /// Returns the problems that loading the files does not find.

@@ -10,10 +10,14 @@ use crate::inventory::value::variable_value::{Part, PartKind};
 use crate::inventory::{Inventory, nearest};
 
 const CODE: &str = "HAC-E461";
-const DATABASE_VALUES: [&str; 8] = [
+const LITERAL: &str = "HAC-W464";
+const DATABASE_VALUES: [&str; 11] = [
     "DATABASE_URL",
     "DATABASE_DIRECT_URL",
     "DATABASE_READ_URL",
+    "DATABASE_JDBC_URL",
+    "DATABASE_DIRECT_JDBC_URL",
+    "DATABASE_READ_JDBC_URL",
     "DATABASE_HOST",
     "DATABASE_PORT",
     "DATABASE_NAME",
@@ -47,28 +51,64 @@ fn given_names(inventory: &Inventory, app: &DeclaredTable<'_>) -> Vec<&'static s
     names
 }
 
-/// Rejects a reference to a value that the application does not get, and warns about text that looks like one.
+/// A problem of a variable's value or of a line in a file.
+pub(super) struct TextProblem {
+    pub(super) code: &'static str,
+    pub(super) message: String,
+    pub(super) help: String,
+}
+
+impl TextProblem {
+    fn literal(message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { code: LITERAL, message: message.into(), help: help.into() }
+    }
+
+    pub(super) fn at(self, inventory: &Inventory, key: &str) -> Problem {
+        let problem = inventory.problem(self.code, key, self.message).help(self.help);
+        if self.code == LITERAL { problem.warning() } else { problem }
+    }
+}
+
+/// Checks the references in every `env`.
 pub(crate) fn references(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for app in built_in_apps(inventory) {
-        let variables = app.values["env"].as_object().into_iter().flatten();
-        for (variable, text) in variables.filter_map(|(name, value)| Some((name, value.as_str()?))) {
-            if !text.contains('$') {
-                continue;
-            }
-            let (path, given) = (app.path_of(&format!("env.{variable}")), given_names(inventory, &app));
-            if let Some(name) = Part::names(text, PartKind::Given).find(|name| !given.contains(name)) {
-                let message = format!("hacluster gives the application no value named {name}");
-                problems.push(inventory.problem(CODE, &path, message).help(missing_value_hint(name, &given)));
-            } else if let Some(name) = given.iter().find(|name| has_shell_reference(text, name)) {
-                let message = format!("${{{name}}} reaches the application as literal text");
-                let help = format!("for the value, write ${{hacluster.{name}}}");
-                problems.push(inventory.problem("HAC-W464", &path, message).warning().help(help));
+    for kind in ["app", "compose"].into_iter().filter(|name| inventory.has_built_in(name)) {
+        for table in inventory.enabled_tables(kind) {
+            for (variable, value) in table.values["env"].as_object().into_iter().flatten() {
+                let text = value.as_str().unwrap_or_default();
+                let found =
+                    if kind == "app" { text_problem(inventory, &table, text) } else { literal_secret(text) };
+                problems.extend(
+                    found.map(|found| found.at(inventory, &table.path_of(&format!("env.{variable}")))),
+                );
             }
         }
     }
-    problems.extend(literal_secrets(inventory));
     problems
+}
+
+/// Rejects a reference to a value that the application does not get, and warns about text that looks like one.
+pub(super) fn text_problem(
+    inventory: &Inventory,
+    app: &DeclaredTable<'_>,
+    text: &str,
+) -> Option<TextProblem> {
+    let given = if text.contains('$') { given_names(inventory, app) } else { Vec::new() };
+    if let Some(name) = Part::names(text, PartKind::Given).find(|name| !given.contains(name)) {
+        let message = format!("hacluster gives the application no value named {name}");
+        return Some(TextProblem { code: CODE, message, help: missing_value_hint(name, &given) });
+    }
+    if let Some(name) = given.iter().find(|name| has_shell_reference(text, name)) {
+        let message = format!("${{{name}}} reaches the application as literal text");
+        return Some(TextProblem::literal(message, format!("for the value, write ${{hacluster.{name}}}")));
+    }
+    if text.contains("jdbc:${hacluster.DATABASE_") {
+        return Some(TextProblem::literal(
+            "pgJDBC cannot read this URL",
+            "write ${hacluster.DATABASE_JDBC_URL}, without jdbc: before it",
+        ));
+    }
+    literal_secret(text)
 }
 
 fn has_shell_reference(text: &str, name: &str) -> bool {
@@ -76,34 +116,15 @@ fn has_shell_reference(text: &str, name: &str) -> bool {
     text.contains(&format!("${{{name}}}")) || text.split(&format!("${name}")).skip(1).any(is_whole)
 }
 
-/// Warns about text in any `env` that nearly is a reference to a secret.
-fn literal_secrets(inventory: &Inventory) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    let is_near = |text: &str| {
-        ["secret://", "secrets://", "${secret:", "${secret.", "${secrets."]
-            .iter()
-            .any(|near| text.contains(near))
-    };
-    for table in ["app", "compose"]
-        .into_iter()
-        .filter(|name| inventory.has_built_in(name))
-        .flat_map(|name| inventory.enabled_tables(name))
-    {
-        for (variable, value) in table.values["env"].as_object().into_iter().flatten() {
-            if Part::names(value.as_str().unwrap_or_default(), PartKind::Text).any(is_near) {
-                let path = table.path_of(&format!("env.{variable}"));
-                let problem = inventory.problem(
-                    "HAC-W464",
-                    &path,
-                    "the container receives this text instead of a secret",
-                );
-                problems.push(
-                    problem.warning().help("write ${secret://NAME}, or inside a URL ${secret://NAME|url}"),
-                );
-            }
-        }
-    }
-    problems
+/// Warns about text that nearly is a reference to a secret.
+fn literal_secret(text: &str) -> Option<TextProblem> {
+    let near = ["secret://", "secrets://", "${secret:", "${secret.", "${secrets."];
+    Part::names(text, PartKind::Text).any(|text| near.iter().any(|near| text.contains(near))).then(|| {
+        TextProblem::literal(
+            "the container receives this text instead of a secret",
+            "write ${secret://NAME}, or inside a URL ${secret://NAME|url}",
+        )
+    })
 }
 
 fn missing_value_hint(name: &str, given: &[&str]) -> String {

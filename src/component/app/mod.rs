@@ -5,7 +5,10 @@
 
 pub(crate) mod checks;
 pub(crate) mod environment;
+pub(crate) mod files;
 pub(crate) mod image;
+pub(crate) mod impact;
 pub(crate) mod operations;
 pub(crate) mod releases;
+pub(crate) mod rotation;
 pub(crate) mod status;

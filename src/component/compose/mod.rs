@@ -61,7 +61,11 @@ pub(crate) fn read_projects(request: &LocalRequest<'_>) -> LocalInputs {
         });
         let Ok(Some(mut loaded)) = loaded.map_err(|problem| inputs.add_problem(problem)) else { continue };
         let (unprotected, mut problems) = mounts::check(&loaded, &stores);
-        inputs.set_variables("compose", name, json!({ "local_unprotected": unprotected }));
+        inputs.set_variables(
+            "compose",
+            name,
+            json!({ "local_unprotected": unprotected, "local_ports": ports::ranges(&loaded) }),
+        );
         problems.append(&mut loaded.project.problems);
         problems.extend(ports::conflicts(inventory, &loaded, &projects));
         for problem in problems {
@@ -70,6 +74,7 @@ pub(crate) fn read_projects(request: &LocalRequest<'_>) -> LocalInputs {
                 None => problem,
             });
         }
+        inputs.problems.extend(ports::routes_to_standby(inventory, &loaded));
         inputs.listeners.extend(ports::listeners(&loaded));
         projects.push(loaded);
     }

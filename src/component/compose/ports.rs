@@ -1,11 +1,12 @@
 //! Checks the published ports against the cluster's services and the other projects.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddrV4};
 
 use super::problems::{as_warning, error};
 use super::service::PublishedPort;
 use super::table::LoadedProject;
 use crate::base::problem::Problem;
+use crate::inventory::product::edge::Route;
 use crate::inventory::{Catalog, Host, Inventory, Port, ports};
 use crate::playbook::LocalListener;
 
@@ -65,6 +66,32 @@ pub(super) fn conflicts(
     problems
 }
 
+/// Warns about each route that a move has left behind.
+pub(super) fn routes_to_standby(inventory: &Inventory, loaded: &LoadedProject<'_>) -> Vec<Problem> {
+    let (hosts, published) = (inventory.hosts(), published_ports(loaded));
+    let [node, standby] = loaded.table.nodes()[..] else { return Vec::new() };
+    let is_on_standby = |upstream: &String| {
+        upstream.parse::<SocketAddrV4>().is_ok_and(|to| {
+            hosts.iter().any(|host| host.name == standby && host.address == *to.ip())
+                && published.iter().any(|(_, port)| port.numbers.contains(&to.port()))
+        })
+    };
+    let warning = |route: Route<'_>| {
+        let key = if route.table.texts("hosts").is_empty() { "upstreams" } else { "hosts" };
+        let message =
+            format!("this route leads to {standby}, but the project {} runs on {node}", loaded.table.name());
+        inventory
+            .problem("HAC-W447", &route.table.path_of(key), message)
+            .warning()
+            .help(format!("point the route at {node}"))
+    };
+    let routes = Route::all(inventory, &hosts).into_iter();
+    routes
+        .filter(|route| !route.upstreams.is_empty() && route.upstreams.iter().all(is_on_standby))
+        .map(warning)
+        .collect()
+}
+
 /// Returns the ports that the project publishes on its node, or on its standby after a move.
 pub(super) fn listeners(loaded: &LoadedProject<'_>) -> Vec<LocalListener> {
     let on_nodes = |(service, port): (&str, &PublishedPort)| -> Vec<LocalListener> {
@@ -78,6 +105,14 @@ pub(super) fn listeners(loaded: &LoadedProject<'_>) -> Vec<LocalListener> {
         loaded.table.nodes().into_iter().map(on_node).collect()
     };
     published_ports(loaded).into_iter().flat_map(on_nodes).collect()
+}
+
+/// Returns each range of published ports as `FIRST-LAST`. With the node's network, the project can use any port.
+pub(super) fn ranges(loaded: &LoadedProject<'_>) -> Vec<String> {
+    let any =
+        loaded.project.services.iter().any(|(_, service)| service.uses_host_network).then_some(1..=u16::MAX);
+    let published = published_ports(loaded).into_iter().map(|(_, port)| port.numbers.clone());
+    published.chain(any).map(|numbers| format!("{}-{}", numbers.start(), numbers.end())).collect()
 }
 
 fn published_ports<'p>(loaded: &'p LoadedProject<'_>) -> Vec<(&'p str, &'p PublishedPort)> {

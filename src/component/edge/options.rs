@@ -40,7 +40,8 @@ pub(crate) fn valid_auth_url<'t>(table: &DeclaredTable<'t>) -> Option<AuthUrl<'t
         ["http", "https"].contains(&url.scheme)
             && !url.authority.is_empty()
             && url.authority.chars().all(|c| c.is_ascii_alphanumeric() || "-.:".contains(c))
-            && is_url_path(&[url.path, url.query].concat(), "?=&,")
+            && is_url_path(url.path, "=&,")
+            && is_url_path(&format!("/{}", url.query), "?=&,:%+@")
     })
 }
 
@@ -58,7 +59,7 @@ fn invalid_auth_url(inventory: &Inventory, table: &DeclaredTable<'_>) -> Option<
     (table.values["forward_auth"].is_string() && valid_auth_url(table).is_none()).then(|| {
         inventory
             .problem(CODE, &path, format!("`{path}` is not a valid URL of an authentication server"))
-            .help("write a URL such as \"http://10.0.0.5:9091/verify\", with a path of letters, digits and /-._~?=&,")
+            .help("write a URL such as \"http://10.0.0.5:9091/verify\", with a path of letters, digits and /-._~?=&, and percent-encoding in its query")
     })
 }
 

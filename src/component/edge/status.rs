@@ -19,6 +19,9 @@ const MIN_VALID_DAYS: i64 = 14;
 #[derive(Debug, Deserialize, Serialize)]
 struct NodeReport {
     healthy_upstreams: BTreeMap<String, Vec<String>>,
+    /// The security headers of each route's server that the proxy overwrites.
+    #[serde(default)]
+    replaced_headers: BTreeMap<String, Vec<String>>,
     valid_days: i64,
     /// Whether the node serves the cluster's certificate because the ACME CA has issued none.
     is_placeholder: bool,
@@ -49,6 +52,14 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     add_certificates(&mut section, &reports);
     for route in Route::all(cluster.inventory, cluster.hosts) {
         add_route(&mut section, &route, &reports);
+        if let Some(names) = reports.values().find_map(|report| report.replaced_headers.get(&route.name)) {
+            let text = format!(
+                "{}: Traefik replaces its own {}; remove `security_headers`",
+                route.name,
+                names.join(", ")
+            );
+            section.lines.push(("route", text, LineSeverity::Warning));
+        }
     }
     section.values.insert("edge", json!(reports));
     section

@@ -15,8 +15,8 @@ use crate::playbook::resource::removable::DATABASES;
 use crate::playbook::resource::{
     Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script,
 };
-use crate::secrets::scram;
 use crate::secrets::secret::Secret;
+use crate::secrets::{NEXT_SUFFIX, scram};
 
 /// The name of a role attribute, and a function that tests whether a role has it.
 type Attribute = (&'static str, fn(&RoleFact) -> bool);
@@ -192,7 +192,7 @@ impl ResourceKind for PostgresUser {
     }
 
     fn generated_secret_name(&self) -> Option<&str> {
-        Some(self.password.as_str()).filter(|name| !name.is_empty() && !self.absent)
+        Some(self.password.trim_end_matches(NEXT_SUFFIX)).filter(|name| !name.is_empty() && !self.absent)
     }
 
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {

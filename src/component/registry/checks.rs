@@ -147,6 +147,7 @@ const RULES: &[Rule] = &[
     app_environment::references,
     app_environment::port_variable,
     app_environment::database,
+    crate::component::app::rotation::problems,
     commands::unsplit,
     app_environment::open_choices,
     consul::datacenters,

@@ -25,7 +25,11 @@ pub fn register() {
     LINTERS.register(linters::ALL);
     COMPONENT_FUNCTIONS.register(&functions::register);
     COMPONENT_VARIABLES.register(&node_loss_impact::add_variables);
-    LOCAL_READER.register(&compose::read_projects);
+    LOCAL_READER.register(&|request| {
+        let mut inputs = compose::read_projects(request);
+        super::app::files::add_inputs(request.inventory, &mut inputs);
+        inputs
+    });
     BUILT_IN_GROUPS.register(groups::GROUPS);
     RESTART_PREDICTOR.register(&PostgresRestarts);
 }

@@ -299,7 +299,8 @@ impl<'a> Schedule<'a> {
     /// disruptive step also waits for all other work that may take down a member.
     pub(super) fn must_wait_for_other_host(&self, index: usize, view: &View) -> bool {
         let formed = || GroupId::all(view).into_iter().any(|group| group.is_formed(view));
-        let is_peer_running = self.serial_peers(index).any(|node| *self.state(node) == NodeState::Running);
+        let is_peer_running =
+            self.serial_peers(index).any(|(node, _)| *self.state(node) == NodeState::Running);
         is_peer_running
             || (self.is_disruptive(index) && (self.is_rolling || self.is_disruption_running()) && formed())
     }
@@ -315,17 +316,16 @@ impl<'a> Schedule<'a> {
     }
 
     /// If a `serial` step (which runs on one host at a time) failed, cancels the waiting serial steps of
-    /// its playbook.
+    /// its playbook, except for those of other scopes.
     pub(super) fn cancel_serial_steps(&mut self, outcomes: &[(usize, Outcome)]) {
-        let failed = |(_, outcome): &&(usize, Outcome)| matches!(outcome, Outcome::Failed { .. });
-        let Some((index, _)) = outcomes.iter().filter(failed).find(|(index, _)| self.is_serial(*index))
-        else {
-            return;
-        };
-        let waiting = |node: &NodeIndex| *self.state(*node) == NodeState::Waiting;
-        let nodes: Vec<NodeIndex> = self.serial_peers(*index).filter(waiting).collect();
-        for node in nodes {
-            self.cancelled.insert(node, self.resources[*index].id.to_string());
+        for (index, _) in outcomes.iter().filter(|(_, outcome)| matches!(outcome, Outcome::Failed { .. })) {
+            let failed = &self.resources[*index];
+            let is_affected = |(node, other): &(NodeIndex, usize)| {
+                *self.state(*node) == NodeState::Waiting && !failed.is_independent_of(&self.resources[*other])
+            };
+            for (node, _) in self.serial_peers(*index).filter(is_affected).collect::<Vec<_>>() {
+                self.cancelled.entry(node).or_insert_with(|| failed.id.to_string());
+            }
         }
     }
 
@@ -368,11 +368,11 @@ impl<'a> Schedule<'a> {
 
     /// Returns the steps of the same playbook that run on one host at a time (`serial`), or nothing if this
     /// step is not serial.
-    fn serial_peers(&self, index: usize) -> impl Iterator<Item = NodeIndex> {
+    fn serial_peers(&self, index: usize) -> impl Iterator<Item = (NodeIndex, usize)> {
         let playbook = &self.resources[index].playbook;
         let is_peer =
             move |other: usize| self.is_serial(other) && self.resources[other].playbook == *playbook;
         let serial = self.is_serial(index);
-        self.resource_nodes().filter(move |(_, other)| serial && is_peer(*other)).map(|(node, _)| node)
+        self.resource_nodes().filter(move |(_, other)| serial && is_peer(*other))
     }
 }

@@ -247,3 +247,47 @@ async fn starting_a_unit_is_not_serial() {
     );
     assert_eq!(steps.map(|index| tasks[&index].starts_unit), [false, false, true, false]);
 }
+
+const SCOPED: &str = r#"
+[playbook]
+name = "NAME"
+title = "tests"
+on = "base"
+each = "['a', 'b']"
+scope = "{{ it }}"
+
+[[step]]
+name = "shared"
+file = { path = "/NAME" }
+
+[[step]]
+name = "own"
+serial = true
+file = { path = "/NAME-{{ it }}" }
+"#;
+
+/// Returns the paths that are skipped after `failing` has failed on the first node.
+fn skipped_after(failing: &str, playbook: &str) -> Vec<String> {
+    let second = playbook.replace("NAME", "job").replace("each =", "needs = ['app']\neach =");
+    let cluster = model_of(&[&playbook.replace("NAME", "app"), &second]);
+    let name = |index| short_id(&cluster, index).split('@').next().unwrap().to_owned();
+    let ids: Vec<String> = (0..cluster.resources.len()).map(|index| short_id(&cluster, index)).collect();
+    let mut schedule = schedule_with_changes(&cluster, &ids.iter().map(String::as_str).collect::<Vec<_>>());
+    let work = start_next_work(&cluster, &mut schedule, &View::default()).0.unwrap();
+    let mut outcomes = outcomes_of(&work, &Outcome::Unchanged);
+    outcomes.iter_mut().find(|(index, _)| name(*index) == failing).unwrap().1 =
+        Outcome::Failed { why: String::new() };
+    schedule.complete(&work, &outcomes);
+    let mut skipped: Vec<String> =
+        schedule.resolve_without_work().into_iter().map(|(index, _)| name(index)).collect();
+    skipped.retain(|id| id.contains('-') && !id.starts_with("n3"));
+    skipped.sort();
+    skipped
+}
+
+#[test]
+fn a_failure_skips_only_the_steps_of_its_scope() {
+    assert_eq!(skipped_after("n1/app-a", SCOPED), ["n1/job-a", "n2/app-a", "n2/job-a"]);
+    assert_eq!(skipped_after("n1/app", SCOPED), ["n1/job-a", "n1/job-b"]);
+    assert_eq!(skipped_after("n1/app-a", &SCOPED.replace("scope =", "# scope =")).len(), 6);
+}

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use super::Worker;
 use crate::base::shell::quote;
 use crate::exec::event::Event;
+use crate::exec::gather::extended;
 use crate::exec::gather::{millis, probe_all};
 use crate::exec::mutex::lock;
 use crate::exec::summary::{STOPPED, now};
@@ -85,6 +86,11 @@ impl Worker<'_> {
         began
     }
 
+    fn health_timeout(&self, group: GroupId) -> u64 {
+        let seconds = if self.has_unverified_change(group) { VERIFY_SECONDS } else { group.health_timeout() };
+        self.connections.probers().values().map(|prober| extended(prober, seconds)).max().unwrap_or(seconds)
+    }
+
     /// Polls until `healthy` holds for `REQUIRED_HEALTHY_POLLS` polls in a row.
     ///
     /// Fails on timeout, if a member is in a crash loop, or if the run is stopped. The timeout is
@@ -96,7 +102,7 @@ impl Worker<'_> {
         healthy: impl Fn(&Self) -> bool + Send,
     ) -> Result<(), String> {
         let started = Instant::now();
-        let seconds = if self.has_unverified_change(group) { VERIFY_SECONDS } else { group.health_timeout() };
+        let seconds = self.health_timeout(group);
         let (mut polled_at, mut progressed_at, mut caught_up) = (self.freshness.last_change(), started, 0);
         let (mut passed, mut took, mut crash_loop) = (0, Duration::ZERO, CrashLoop::since(started));
         loop {

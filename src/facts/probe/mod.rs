@@ -16,9 +16,9 @@ const JOB_LIBRARY: &str =
 const SANDBOX: &str = include_str!("confine.pl");
 
 /// Returns the probe as a Perl program. The section markers contain `nonce`, so that no output from the host can be
-/// mistaken for a marker.
-pub fn probe_program(needs: &Needs, nonce: &str) -> String {
-    let (settings, basic_facts) = (host::settings(needs, nonce), host::PROGRAM);
+/// mistaken for a marker. Each section has `seconds` to finish.
+pub fn probe_program(needs: &Needs, nonce: &str, seconds: u64) -> String {
+    let (settings, basic_facts) = (host::settings(needs, nonce, seconds), host::PROGRAM);
     let sections = single_sections(needs) + &list_sections(needs);
     if sections.is_empty() {
         return settings + basic_facts;
@@ -33,7 +33,10 @@ pub fn probe_program(needs: &Needs, nonce: &str) -> String {
 
 /// Returns the probe as a POSIX sh script.
 pub fn probe_body(needs: &Needs, nonce: &str) -> String {
-    format!("# shellcheck disable=SC1003,SC2016\nprintf %s {} | perl\n", quote(&probe_program(needs, nonce)))
+    format!(
+        "# shellcheck disable=SC1003,SC2016\nprintf %s {} | perl\n",
+        quote(&probe_program(needs, nonce, SECTION_SECONDS.into()))
+    )
 }
 
 fn job(seconds: u32, task: &Task) -> String {

@@ -26,5 +26,15 @@ pub(crate) fn ssh(inventory: &Inventory) -> Vec<Problem> {
         let help = "the defaults are 10s to connect, 10m for a step and 2h for a run";
         problems.push(inventory.problem("HAC-E057", path, message).help(help));
     }
+    if inventory.is_written("ssh.probe_timeout")
+        && !(10..=600).contains(&ssh.probe_timeout.length().as_secs())
+    {
+        let message = format!("`ssh.probe_timeout` is {}; it must be from 10s to 10m", ssh.probe_timeout);
+        problems.push(
+            inventory
+                .problem("HAC-E057", "ssh.probe_timeout", message)
+                .help("a minute suits most slow machines"),
+        );
+    }
     problems
 }

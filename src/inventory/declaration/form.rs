@@ -17,7 +17,7 @@ use crate::inventory::value::counts::Bytes;
 use crate::inventory::value::invalid::InvalidValue;
 use crate::inventory::value::nested::Nested;
 use crate::inventory::value::quantity::{Cpu, Quota};
-use crate::inventory::value::service_names::{data_key, record_name, registry_host, variable};
+use crate::inventory::value::service_names::{data_key, login, record_name, registry_host, variable};
 use crate::inventory::value::text::{
     AgeRecipient, Bucket, Calendar, Capacity, DnsName, Email, Endpoint, FilePath, Fingerprint, HostOrTag,
     HostPath, HttpUrl, Image, Interface, IpNetwork, MailServer, Mailbox, Memory, Name, ProbePath, Quantity,
@@ -133,8 +133,13 @@ pub(super) const TYPES: &[Type] = &[
 pub(super) type KeyCheck = fn(&str) -> Result<(), InvalidValue>;
 
 /// The types that the keys of a table can have.
-pub(super) const KEY_TYPES: &[(&str, KeyCheck)] =
-    &[("dns_name", record_name), ("variable", variable), ("data_key", data_key), ("registry", registry_host)];
+pub(super) const KEY_TYPES: &[(&str, KeyCheck)] = &[
+    ("dns_name", record_name),
+    ("variable", variable),
+    ("data_key", data_key),
+    ("login", login),
+    ("registry", registry_host),
+];
 
 /// The type of a whole argument list. Like other lists, it is empty by default.
 pub(super) const COMMAND: &str = "command";

@@ -4,6 +4,7 @@
 use serde_json::{Value as Json, json};
 
 use crate::inventory::host::Host;
+use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresUser};
 use crate::inventory::tables::{DeclaredTable, Tables};
 use crate::inventory::value::volume::{Volume, VolumeKind, is_system_path};
 
@@ -109,6 +110,29 @@ impl<'t> DockerApp<'t> {
 /// Returns the applications, unless the table `app` belongs to an unrelated playbook of the user.
 pub(crate) fn built_in_apps(tables: &Tables) -> Vec<DeclaredTable<'_>> {
     tables.enabled_tables("app").into_iter().filter(|_| tables.has_built_in("app")).collect()
+}
+
+/// Returns the user as which the application logs in to its database.
+pub(crate) fn database_user<'t>(tables: &'t Tables, app: &DeclaredTable<'_>) -> Option<&'t PostgresUser> {
+    let (postgres, cluster) = (&tables.postgres, PostgresInstance::Cluster);
+    let database =
+        postgres.database.iter().find(|one| one.instance == cluster && *one.name == *app.text("database"))?;
+    postgres.user.iter().find(|user| user.instance == cluster && user.name == database.owner)
+}
+
+/// Returns whether an application logs in as `user`.
+pub(crate) fn has_app(tables: &Tables, user: &PostgresUser) -> bool {
+    let mut users = built_in_apps(tables).into_iter().filter_map(|app| database_user(tables, &app));
+    users.any(|own| (&own.name, own.instance) == (&user.name, user.instance))
+}
+
+/// Returns the secrets of the applications' database users that have `gradual_rotation`, which is `default` if unset.
+pub(crate) fn gradual_passwords(tables: &Tables, default: bool) -> Vec<&str> {
+    let users = built_in_apps(tables).into_iter().filter_map(|app| database_user(tables, &app));
+    users
+        .filter(|user| user.gradual_rotation.unwrap_or(default))
+        .filter_map(|user| Some(user.password.as_ref()?.name()))
+        .collect()
 }
 
 /// Returns the name and database number of each application that has its own Redis user.

@@ -9,6 +9,7 @@ pub(crate) mod port_map;
 pub(crate) mod connections;
 pub(crate) mod destinations;
 pub(crate) mod app;
+pub(crate) mod app_files;
 pub(crate) mod built_image;
 pub mod cloudflare;
 pub(crate) mod dr;

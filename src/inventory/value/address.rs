@@ -108,6 +108,12 @@ pub(crate) fn ip_network(text: &str) -> Result<String, InvalidValue> {
             let message = format!("is {text:?}, which is not an IPv6 network");
             return Err(InvalidValue::new(CODE, message).help("use the form \"2001:db8::/32\""));
         }
+        Err(_) if text.starts_with(char::is_alphabetic) => {
+            let message = format!("is {text:?}, which is a name instead of a network");
+            return Err(
+                InvalidValue::new(CODE, message).help("list its networks, each in the form 198.51.100.0/24")
+            );
+        }
         _ => return Cidr::parse(text).map(|network| network.to_string()),
     };
     let Some(bits) = prefix.map_or(Some(128), |bits| bits.parse::<u32>().ok()).filter(|bits| *bits <= 128)

@@ -58,7 +58,9 @@ fn is_registry(text: &str) -> bool {
         Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
         None => host.split('.').all(is_label),
     };
-    is_host && port.parse::<u16>().is_ok() && (text.contains(['.', ':']) || text == "localhost")
+    is_host
+        && port.parse::<u16>().is_ok()
+        && (text.contains(|c: char| ".:".contains(c) || c.is_ascii_uppercase()) || text == "localhost")
 }
 
 fn is_path_component(text: &str) -> bool {

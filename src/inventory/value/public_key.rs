@@ -28,7 +28,7 @@ pub(crate) fn ssh_public_key(text: &str) -> Result<(), InvalidValue> {
     let words: Vec<&str> = text.split_ascii_whitespace().collect();
     let is_key =
         |pair: &[&str]| BASE64.decode(pair[1].as_bytes()).is_ok_and(|key| is_complete(&key, pair[0]));
-    if words.windows(2).any(is_key) {
+    if text.starts_with('#') || words.windows(2).any(is_key) {
         return Ok(());
     }
     // The message omits the value, which can be a private key.

@@ -69,6 +69,12 @@ pub(crate) fn variable(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii() && c != '=', "printable ASCII characters except =")
 }
 
+/// Checks a user name of HTTP basic authentication, which can be an email address.
+pub(crate) fn login(text: &str) -> Result<(), InvalidValue> {
+    only(text, |c| c.is_ascii_alphanumeric() || "-_.@+".contains(c), "letters, digits and - _ . @ +")?;
+    at_most(text, 253, "a user name")
+}
+
 /// Checks a key of a Kubernetes Secret or `ConfigMap`.
 pub(crate) fn data_key(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_.".contains(c), "letters, digits and - _ .")?;

@@ -63,6 +63,14 @@ pub(crate) fn http_url(text: &str) -> Result<(), InvalidValue> {
     match text.split_once("://") {
         Some((scheme, _)) if is_http(scheme) => Ok(()),
         Some((_, rest)) => Err(invalid().guess(&format!("https://{rest}"))),
+        // A server that is named by its address rarely has a certificate.
+        None if text
+            .split([':', '/'])
+            .next()
+            .is_some_and(|host| host.parse::<std::net::Ipv4Addr>().is_ok()) =>
+        {
+            Err(invalid().guess(&format!("http://{text}")))
+        }
         None if text.contains(['.', ':']) => Err(invalid().guess(&format!("https://{text}"))),
         None => Err(invalid().example("https://example.org")),
     }
@@ -70,7 +78,7 @@ pub(crate) fn http_url(text: &str) -> Result<(), InvalidValue> {
 
 /// Parses an origin, and returns it as a browser sends it. `*` stands for every origin.
 pub(crate) fn origin(text: &str) -> Result<String, InvalidValue> {
-    if ["*", "null"].contains(&text) {
+    if ["*", "null", "file://"].contains(&text) {
         return Ok(text.to_owned());
     }
     let invalid = |why: &str| InvalidValue::new("HAC-E030", format!("is {}; {why}", quoted(text)));

@@ -73,7 +73,7 @@ fn find_reference(text: &str) -> Option<usize> {
 #[serde(transparent)]
 pub(crate) struct VariableValue(Json);
 
-fn check(text: &str) -> Result<(), InvalidValue> {
+pub(crate) fn check(text: &str) -> Result<(), InvalidValue> {
     let invalid = |message: String, help: &str| Err(InvalidValue::new("HAC-E030", message).help(help));
     if text.contains('\0') {
         return invalid("contains U+0000, which ends a variable".to_owned(), "remove the character");

@@ -68,12 +68,20 @@ impl Value for VolumeText {
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         read_text(value, path, reader, |text| {
             check_characters(text)?;
+            let is_option = |word| ["ro", "rw", "z", "Z", "cached", "delegated", "nocopy"].contains(&word);
+            if let Some((source, options)) = Volume::parse(text).source.rsplit_once(':')
+                && options.split(',').all(is_option)
+            {
+                let kept = if options.split(',').any(|word| word == "ro") { ":ro" } else { "" };
+                let message = format!("is {}, but the only option of a volume is :ro", quoted(text));
+                return Err(InvalidValue::new("HAC-E030", message).correct(&format!("{source}{kept}")));
+            }
             if Volume::parse(text).is_valid() {
                 return Ok(Self(text.to_owned()));
             }
             let message = format!("is {}, which is not a volume", quoted(text));
             Err(InvalidValue::new("HAC-E030", message).help(
-                "use a name such as \"uploads\", a directory such as \"/srv/uploads\", or an NFS export such as \"nas:/mnt/uploads\"",
+                "use a name such as \"uploads\", a directory such as \"/srv/uploads\", or an NFS export such as \"nas:/mnt/uploads\"; a configuration file belongs in `files`",
             ))
         })
     }

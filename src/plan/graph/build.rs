@@ -117,7 +117,7 @@ impl<'a> GraphBuilder<'a> {
     /// Adds the edges for each playbook's `needs`: a step waits for the needed playbook on the same
     /// host and for the health of that playbook's group.
     fn add_playbook_edges(&mut self) {
-        let playbooks = self.playbooks;
+        let (playbooks, scoped) = (self.playbooks, self.scoped_playbooks());
         for (index, resource) in self.desired_resources() {
             let Some(playbook) = playbooks.iter().find(|p| p.name == resource.playbook) else {
                 continue;
@@ -134,20 +134,47 @@ impl<'a> GraphBuilder<'a> {
                 for needed in &playbook.needs {
                     let needed_done =
                         self.get_or_add_node(GraphNode::PlaybookDone(host.into(), needed.into()));
-                    self.add_edge(needed_done, node, "playbook dependency", resource.once.is_some());
+                    let parts =
+                        resource.scope().and(resource.host()).and_then(|host| scoped.get(&(host, &**needed)));
+                    self.add_edge(
+                        needed_done,
+                        node,
+                        "playbook dependency",
+                        resource.once.is_some() || parts.is_some(),
+                    );
+                    for part in parts.into_iter().flatten() {
+                        if !resource.is_independent_of(&self.resources[*part]) {
+                            self.add_edge(self.nodes[*part], node, SAME_SCOPE, false);
+                        }
+                    }
                 }
             }
             for needed in playbooks.iter().filter(|p| playbook.needs.iter().any(|name| *name == p.name)) {
-                self.add_completion_edges(node, needed);
+                self.add_completion_edges(index, needed);
             }
         }
     }
 
-    fn add_completion_edges(&mut self, node: NodeIndex, needed: &'a Playbook) {
+    /// Returns, by host and name, the resources of each playbook that has scopes.
+    fn scoped_playbooks(&self) -> HashMap<(&'a str, &'a str), Vec<usize>> {
+        let key = |resource: &'a Resource| Some((resource.host()?, resource.playbook.as_str()));
+        let scoped = self.desired_resources().filter_map(|(_, resource)| resource.scope().and(key(resource)));
+        let mut parts: HashMap<_, Vec<usize>> = scoped.map(|key| (key, Vec::new())).collect();
+        for (index, resource) in self.desired_resources().filter(|(_, one)| one.phase == Phase::Configure) {
+            if let Some(indices) = key(resource).and_then(|key| parts.get_mut(&key)) {
+                indices.push(index);
+            }
+        }
+        parts
+    }
+
+    fn add_completion_edges(&mut self, index: usize, needed: &'a Playbook) {
         let edges =
             self.playbook_edges.remove(&*needed.name).unwrap_or_else(|| self.completion_edges(needed));
         for (from, edge) in &edges {
-            self.add_edge(*from, node, edge.why, edge.is_soft);
+            let other = self.dag[*from].resource_index().map(|other| &self.resources[other]);
+            let is_independent = other.is_some_and(|other| other.is_independent_of(&self.resources[index]));
+            self.add_edge(*from, self.nodes[index], edge.why, edge.is_soft || is_independent);
         }
         self.playbook_edges.insert(&needed.name, edges);
     }
@@ -201,7 +228,7 @@ impl<'a> GraphBuilder<'a> {
                 for other in &candidates(by_host, resource.host().filter(|_| why != AFTER_ALL)) {
                     let (this, that) = (self.nodes[index], self.nodes[*other]);
                     let other = &self.resources[*other];
-                    if why != AFTER_ALL && !is_same_scope(resource, other) {
+                    if why != AFTER_ALL && !is_same_instance(resource, other) {
                         continue;
                     }
                     // A failed member does not block a run-once step, because the gate decides
@@ -209,7 +236,8 @@ impl<'a> GraphBuilder<'a> {
                     // members, because they would lack its result.
                     let waits_for_members = resource.once.is_some() && other.once.is_none();
                     let soft = (why == AFTER && waits_for_members && resource.group.is_some())
-                        || (why == AFTER_ALL && resource.hosts != other.hosts);
+                        || (why == AFTER_ALL && resource.hosts != other.hosts)
+                        || resource.is_independent_of(other);
                     let (from, to) = if why == NOTIFY { (this, that) } else { (that, this) };
                     self.add_edge(from, to, why, soft);
                 }
@@ -250,6 +278,7 @@ fn candidates<'a>(by_host: &StepResources<'a>, host: Option<&'a str>) -> Vec<usi
     indices
 }
 
+pub(crate) const SAME_SCOPE: &str = "part of a required playbook that this scope uses";
 const NEEDS: &str = "declared with `needs`";
 pub(crate) const AFTER: &str = "declared with `after`";
 const AFTER_ALL: &str = "declared with `after_all`";
@@ -264,7 +293,7 @@ fn referenced_steps(step: &Step) -> impl Iterator<Item = (&str, &'static str)> {
 
 /// Returns whether two resources of one playbook have the same hosts and the same item. A run-once
 /// resource matches every host, and a resource without an item matches every item.
-fn is_same_scope(one: &Resource, other: &Resource) -> bool {
+fn is_same_instance(one: &Resource, other: &Resource) -> bool {
     let hosts_match = one.once.is_some() || other.once.is_some() || one.hosts == other.hosts;
     let items_match = one.item.is_none() || other.item.is_none() || one.item == other.item;
     hosts_match && items_match

@@ -25,7 +25,7 @@ use petgraph::algo::{tarjan_scc, toposort};
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef as _, Walker as _};
 
-pub(crate) use build::AFTER;
+pub(crate) use build::{AFTER, SAME_SCOPE};
 pub use component::ComponentSummary;
 
 use crate::base::problem::{Problem, Problems};

@@ -1,7 +1,7 @@
 //! Orders the removal of orphaned resources. In general they are removed after all desired
 //! resources are applied, in the reverse order of their creation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use petgraph::graph::NodeIndex;
 
@@ -54,6 +54,35 @@ impl<'a> GraphBuilder<'a> {
         }
         self.add_reversed_edges(&host_orphans);
         self.add_services_first_edges(&late_orphans);
+        self.add_cleanup_edges(&late_orphans);
+    }
+
+    /// Runs each `on_remove` command while its host still has its other files, and after the other hosts have had
+    /// the chance to fetch whatever it deletes.
+    fn add_cleanup_edges(&mut self, orphans: &[(usize, &Resource, &Kind)]) {
+        let has_command = |kind: &Kind| matches!(kind, Kind::File(file) if file.on_remove.is_some());
+        let hosts: BTreeSet<&str> = self.desired_resources().filter_map(|(_, other)| other.host()).collect();
+        for (index, resource, kind) in orphans.iter().filter(|(.., kind)| has_command(kind)) {
+            for host in &hosts {
+                let begin = self.get_or_add_node(GraphNode::RemovalBarrier((*host).into(), BEGIN));
+                self.add_edge(
+                    begin,
+                    self.nodes[*index],
+                    "declared resources are applied before removals",
+                    true,
+                );
+            }
+            for (other, later, later_kind) in orphans.iter().filter(|(.., kind)| !has_command(kind)) {
+                if later.hosts == resource.hosts && removal_rank(later_kind) == removal_rank(kind) {
+                    self.add_edge(
+                        self.nodes[*index],
+                        self.nodes[*other],
+                        "cleanup commands run first",
+                        false,
+                    );
+                }
+            }
+        }
     }
 
     /// Orders the removal of objects that a group's members share. They are removed after all

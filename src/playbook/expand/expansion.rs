@@ -228,6 +228,7 @@ impl<'a> Expansion<'a> {
             playbook: instance.playbook.name.clone(),
             step: instance.step.name.clone(),
             item,
+            scopes: self.scopes(instance)?.into(),
             phase: instance.step.phase,
             rolling: instance.step.rolling,
             confirm: instance.step.confirm,
@@ -240,6 +241,19 @@ impl<'a> Expansion<'a> {
             context: instance.context.clone(),
         });
         Ok(())
+    }
+
+    fn scopes(&self, instance: &StepInstance<'_>) -> Result<String, Problems> {
+        let StepInstance { playbook, step, item, outer, context, .. } = instance;
+        let (scope, source, context) = match (&step.scope, &playbook.scope, outer) {
+            (Some(scope), ..) => (scope, &step.location.source, context),
+            (_, Some(scope), Some((context, _))) => (scope, &playbook.source, context),
+            (_, Some(scope), None) if item.is_some() && step.each.is_none() => {
+                (scope, &playbook.source, context)
+            }
+            _ => return Ok(String::new()),
+        };
+        self.renderer.line(scope.get_ref(), &location(source, scope), context)
     }
 
     /// Handles a duplicate id. A run-once step gains a candidate node, and a package or repository that

@@ -53,6 +53,8 @@ pub struct Resource {
     pub playbook: ArcStr,
     pub step: ArcStr,
     pub item: Option<String>,
+    /// The names of the independent things that the resource serves, separated by spaces. Its owner comes first.
+    scopes: ArcStr,
     pub phase: Phase,
     pub rolling: bool,
     /// Whether the change can lock hacluster out, so that a new SSH connection must confirm it. The flag is
@@ -82,6 +84,7 @@ impl Resource {
             playbook: playbook.into(),
             step: ArcStr::new(),
             item: None,
+            scopes: ArcStr::new(),
             phase: Phase::Configure,
             rolling: false,
             confirm: false,
@@ -111,6 +114,17 @@ impl Resource {
     /// resources.
     pub fn makes_member(&self) -> bool {
         !self.guest && self.kind.manage().creates_member()
+    }
+
+    /// Returns the independent thing that the resource belongs to, such as an application.
+    pub fn scope(&self) -> Option<&str> {
+        self.scopes.split_whitespace().next()
+    }
+
+    /// Returns whether both resources have scopes and share none, so that one may proceed after the other has failed.
+    pub fn is_independent_of(&self, other: &Self) -> bool {
+        let is_shared = |own| other.scopes.split_whitespace().any(|theirs| theirs == own);
+        self.scope().is_some() && other.scope().is_some() && !self.scopes.split_whitespace().any(is_shared)
     }
 
     /// Returns the member of a declared group that this resource runs.

@@ -37,7 +37,7 @@ use crate::base::span::{Source, SourceLocation};
 use crate::inventory::namesake::built_in_view;
 use crate::inventory::value::parsers;
 use crate::playbook::local_inputs::LocalInputs;
-use crate::secrets::{CA_SECRET_NAME, Secrets};
+use crate::secrets::{CA_SECRET_NAME, NEXT_SUFFIX, Secrets};
 
 /// Adds the template functions and filters of the components.
 pub(crate) static COMPONENT_FUNCTIONS: Registry<dyn Fn(&mut Environment<'static>) + Sync> = Registry::new();
@@ -102,7 +102,7 @@ impl Renderer {
         let lookup = Arc::new(lookup);
         let by_name = Arc::clone(&lookup);
         self.env.add_function("secret", move |name: String| {
-            by_name(name.strip_prefix("secret://").unwrap_or(&name))
+            by_name(name.strip_prefix("secret://").unwrap_or(&name).trim_end_matches(NEXT_SUFFIX))
         });
         self.env.add_function("authority", move || lookup(CA_SECRET_NAME));
         self

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::change::{ActualState, Change, FieldChange, Fields, fields};
+use super::ownership::Ownership;
 use super::paths::{owner_prerequisites, parent_prerequisites};
 use super::{
     Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script, file,
@@ -124,6 +125,7 @@ impl ResourceKind for Certificate {
     }
 
     fn add_needs(&self, needs: &mut Needs) {
+        Ownership(&self.owner, &self.group).add_needs(needs);
         needs.contents.insert(self.cert.clone());
         needs.public_keys.insert(self.key.clone());
         needs.add_path(&self.cert);
@@ -171,7 +173,9 @@ impl ResourceKind for Certificate {
         for (field, path) in [("cert_file", &self.cert), ("key_file", &self.key)] {
             match host.paths.get(path) {
                 Some(Fact::Present(file)) => {
-                    have.insert(field.to_owned(), format!("{} {}:{}", file.mode, file.owner, file.group));
+                    let wanted = Ownership(&self.owner, &self.group);
+                    let (owner, group) = (wanted.actual_owner(file, host), wanted.actual_group(file, host));
+                    have.insert(field.to_owned(), format!("{} {owner}:{group}", file.mode));
                 }
                 Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
                 _ => {}

@@ -33,6 +33,9 @@ pub struct Command {
     /// A description of the work, which the plan shows. A new version is a pending change instead of drift.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
+    /// If false, only an unfinished run can make the guard fail, so the command is pending instead of drift.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub can_drift: Option<bool>,
     /// The template that renders the command's standard input, which may contain secrets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stdin_template: Option<String>,
@@ -139,6 +142,11 @@ impl ResourceKind for Command {
 
     fn guard(&self) -> Option<(&Check, Option<bool>)> {
         Some((self.unless.as_ref()?, self.sandboxed))
+    }
+
+    fn routine_reason(&self, change: &Change) -> Option<&'static str> {
+        (self.can_drift == Some(false) && matches!(change, Change::Create(_)))
+            .then_some("an earlier run did not complete it")
     }
 
     fn is_diff_deferred(&self) -> bool {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::change::{ActualState, Change, Fields, fields};
+use super::ownership::Ownership;
 use super::paths::{owner_prerequisites, parent_prerequisites};
 use super::removable::{absent_if_other_type, summarize_names};
 use super::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script, file};
@@ -56,6 +57,7 @@ impl ResourceKind for Directory {
     }
 
     fn add_needs(&self, needs: &mut Needs) {
+        Ownership(&self.owner, &self.group).add_needs(needs);
         needs.add_path(&self.path);
         if self.data {
             needs.entries.insert(self.path.clone());
@@ -74,10 +76,11 @@ impl ResourceKind for Directory {
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         ActualState::of(&host.paths, &self.path, |path| {
             let kind = if path.kind == PathType::Directory { "directory" } else { "something else" };
+            let wanted = Ownership(&self.owner, &self.group);
             ActualState::Fields(fields([
-                ("group", &path.group),
+                ("group", wanted.actual_group(path, host)),
                 ("mode", &path.mode),
-                ("owner", &path.owner),
+                ("owner", wanted.actual_owner(path, host)),
                 ("type", kind),
             ]))
         })

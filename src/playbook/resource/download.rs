@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::change::{self, ActualState, Change, Fields};
 use super::file::{attribute_fields, root, set_attributes_script, sha256};
+use super::ownership::Ownership;
 use super::paths::{owner_prerequisites, parent_prerequisites};
 use super::removable::absent_if_other_type;
 use super::{
@@ -231,6 +232,7 @@ impl ResourceKind for Download {
     }
 
     fn add_needs(&self, needs: &mut Needs) {
+        Ownership(&self.owner, &self.group).add_needs(needs);
         needs.add_file(&self.path);
         needs.packages.extend(self.package.clone());
         if self.has_record() {
@@ -246,7 +248,7 @@ impl ResourceKind for Download {
     }
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
-        match super::file::actual_file_state(&self.path, host) {
+        match super::file::actual_file_state(&self.path, Ownership(&self.owner, &self.group), host) {
             ActualState::Fields(mut have) if self.has_record() => {
                 match self.add_recorded_fields(&mut have, host) {
                     Ok(()) => ActualState::Fields(have),

@@ -1,6 +1,6 @@
 //! The `file` resource: a regular file with a given content, mode and owner.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use data_encoding::{BASE64, HEXLOWER};
 use serde::{Deserialize, Serialize};
@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 
 use super::change::{ActualState, Change, Fields, fields};
 use super::comments::{differ_only_in_comments, has_line_comments, prints_in_comments};
+use super::ownership::Ownership;
 use super::paths::{owner_prerequisites, parent_prerequisites};
 use super::removable::absent_if_other_type;
 use super::{
@@ -41,6 +42,10 @@ pub struct File {
     /// The service's own validation command, in which `%s` is the path of the new content.
     #[serde(default)]
     pub validate: Option<String>,
+    /// The command that runs before the file is removed because its step is gone. The host then keeps no copy of
+    /// the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_remove: Option<String>,
     /// The built-in check for the content's format.
     #[serde(default)]
     pub lint: Option<Lint>,
@@ -76,6 +81,11 @@ fn mode() -> String {
 }
 
 impl File {
+    fn removal_commands(&self) -> String {
+        let reload = if self.path.starts_with(SYSTEMD_UNIT_DIR) { "\nsystemctl daemon-reload" } else { "" };
+        format!("hac_drop {}{reload}", quote(&self.path))
+    }
+
     /// Creates a file resource with the given content, owned by root and with mode 0644.
     pub fn literal(path: &str, content: &str) -> Self {
         Self {
@@ -86,6 +96,7 @@ impl File {
             group: root(),
             mode: mode(),
             validate: None,
+            on_remove: None,
             lint: None,
             expect: BTreeMap::new(),
             absent: false,
@@ -143,13 +154,13 @@ pub(crate) fn sha256(text: &str) -> String {
 }
 
 /// Returns the actual state of `path`, with the fields of a file.
-pub(super) fn actual_file_state(path: &str, host: &Facts) -> ActualState {
+pub(super) fn actual_file_state(path: &str, wanted: Ownership<'_>, host: &Facts) -> ActualState {
     ActualState::of(&host.paths, path, |metadata| {
         let kind = if metadata.kind == PathType::File { "file" } else { "something else" };
         let mut have = fields([
-            ("group", &metadata.group),
+            ("group", wanted.actual_group(metadata, host)),
             ("mode", &metadata.mode),
-            ("owner", &metadata.owner),
+            ("owner", wanted.actual_owner(metadata, host)),
             ("type", kind),
         ]);
         match host.hashes.get(path) {
@@ -181,6 +192,7 @@ impl ResourceKind for File {
     }
 
     fn add_needs(&self, needs: &mut Needs) {
+        Ownership(&self.owner, &self.group).add_needs(needs);
         needs.add_file(&self.path);
     }
 
@@ -197,7 +209,7 @@ impl ResourceKind for File {
     }
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
-        match actual_file_state(&self.path, host) {
+        match actual_file_state(&self.path, Ownership(&self.owner, &self.group), host) {
             ActualState::Fields(mut fields) if self.create_only => {
                 fields.remove("content");
                 ActualState::Fields(fields)
@@ -207,11 +219,8 @@ impl ResourceKind for File {
     }
 
     fn apply_script(&self, change: &Change) -> Script {
-        let path = quote(&self.path);
         if matches!(change, Change::Remove) {
-            let reload =
-                if self.path.starts_with(SYSTEMD_UNIT_DIR) { "\nsystemctl daemon-reload" } else { "" };
-            return Script::new(format!("hac_drop {path}{reload}"));
+            return Script::new(self.removal_commands());
         }
         if self.create_only && matches!(change, Change::Update(_)) {
             return set_attributes_script(&self.path, &self.mode, &self.owner, &self.group);
@@ -259,6 +268,13 @@ impl ResourceKind for File {
 impl Removable for File {
     fn removal_policy(&self) -> RemovalPolicy {
         RemovalPolicy::InStage(RemovalStage::Objects)
+    }
+
+    fn custom_removal_script(&self, _also_removed: &BTreeSet<String>) -> Option<Script> {
+        let (command, removal, path) = (self.on_remove.as_ref()?, self.removal_commands(), quote(&self.path));
+        Some(Script::new(format!(
+            "(\n{command}\n) || exit\n{removal}\nrm -f -- \"$HAC_STATE\"/previous/*{path}"
+        )))
     }
 
     fn state_to_remove(&self, host: &Facts, _cluster: &View) -> Option<ActualState> {

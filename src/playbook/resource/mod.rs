@@ -26,6 +26,7 @@ mod directory;
 mod download;
 pub(crate) mod file;
 mod orphan;
+mod ownership;
 mod group;
 mod link;
 mod live;
@@ -247,7 +248,11 @@ impl Kind {
     pub fn removal_record(&self) -> Option<Value> {
         match self {
             Self::File(file) => {
-                Some(json!({ "file": { "path": file.path, "owner": file.owner, "group": file.group } }))
+                let mut record = json!({ "path": file.path, "owner": file.owner, "group": file.group });
+                if let Some(command) = &file.on_remove {
+                    record["on_remove"] = json!(command);
+                }
+                Some(json!({ "file": record }))
             }
             Self::Block(block) => Some(json!({ "block": { "path": block.path } })),
             Self::Gone(_) => None,

@@ -44,7 +44,8 @@ pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
 
 /// Returns the errors that the user's overrides cause.
 pub(crate) fn errors(workspace: &Workspace) -> Vec<Problem> {
-    [missing_files(workspace), missing_authentication(workspace)].concat()
+    [missing_files(workspace), missing_authentication(workspace), super::ignored_keys::errors(workspace)]
+        .concat()
 }
 
 /// Returns an error for each application that the Kubernetes ingress would serve without its authentication,

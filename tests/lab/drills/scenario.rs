@@ -8,10 +8,13 @@ use crate::stage::Stage;
 
 /// Runs the phase `download` of `DIRECTORY/scenario.sh` in the machine's network, and then `phases` in the lab's.
 pub fn download_and_run(stage: &Stage, directory: &str, phases: &str, limit: Duration) -> Result {
-    let script = command(directory);
-    let download = TimedCommand::new(limit, ["sh", "-c", &format!("{script} download")]);
-    stage.lab.with_lab_env(download).dir(&stage.workdir.path(".")).run()?.ok()?;
-    stage.workdir.shell(&stage.lab, limit, &format!("{script} {phases}"))?.run()?.ok().map(drop)
+    download(stage, directory, limit)?;
+    run(stage, directory, phases, limit).map(drop)
+}
+
+pub fn download(stage: &Stage, directory: &str, limit: Duration) -> Result {
+    let download = TimedCommand::new(limit, ["sh", "-c", &format!("{} download", command(directory))]);
+    stage.lab.with_lab_env(download).dir(&stage.workdir.path(".")).run()?.ok().map(drop)
 }
 
 /// Runs `phases` of `DIRECTORY/scenario.sh` in the lab's network, and returns the lines that they print.

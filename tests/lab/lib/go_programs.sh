@@ -21,6 +21,12 @@ build_flannel_address() {
     go build -o program .
 }
 
+build_pgx() {
+    go mod init lab
+    go get github.com/jackc/pgx/v5@v5.13.0
+    go build -o program .
+}
+
 build_otelcol() {
     go mod init otelcol
     go get go.opentelemetry.io/collector/{otelcol,service,exporter/otlpexporter,receiver/otlpreceiver}@v0.165.0 \
@@ -91,7 +97,7 @@ build_cloudflared() {
     tar -cf program cloudflared edge
 }
 
-GO_PROGRAMS='cert-manager cloudflared coredns flannel-address jaeger metallb metrics-server otelcol tailscale victoria-logs'
+GO_PROGRAMS='cert-manager cloudflared coredns flannel-address jaeger metallb metrics-server otelcol pgx tailscale victoria-logs'
 
 # ensure_program NAME: prints the path of the program, and builds it first if necessary.
 ensure_program() {

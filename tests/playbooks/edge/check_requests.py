@@ -6,6 +6,7 @@ KIND is "traefik", "haproxy" or "ingress", and DIRECTORY holds the rendered file
 import base64
 import http.client
 import json
+import re
 import ssl
 import subprocess
 import sys
@@ -148,16 +149,16 @@ class EveryProxy(unittest.TestCase):
         passwords = json.loads((DIRECTORY / "passwords.json").read_text())
         wrong = [{}, basic("ann", ""), basic("ann", passwords["bob"]), basic("eve", passwords["ann"])]
         for host in ["staging", "pr-1.staging.example.org"]:
-            for headers in [*wrong, basic("bob.b", passwords["bob"][:-1])]:
+            for headers in [*wrong, basic("bob@b.example", passwords["bob"][:-1])]:
                 response = request(host, headers=headers)
                 challenge = 'Basic realm="app-staging"'
                 self.assertEqual((response.status, response.headers["WWW-Authenticate"]), (401, challenge))
-            for headers in [basic("ann", passwords["ann"]), basic("bob.b", passwords["bob"])]:
+            for headers in [basic("ann", passwords["ann"]), basic("bob@b.example", passwords["bob"])]:
                 self.assertNotIn("authorization", dict(received(host, headers=headers)["headers"]))
 
     def test_the_authentication_server_learns_the_real_request(self):
         forged = {f"X-Forwarded-{name}": "forged" for name in ["Host", "Uri", "Method", "Proto", "For", "Prefix"]}
-        for host, path in [("wiki", "/verify?realm=wiki"), ("admin", "/verify")]:
+        for host, path in [("wiki", "/verify?realm=wiki&rd=https://login.example.org/%2F"), ("admin", "/verify")]:
             self.assertEqual(received(host, "/a?b=c", ANN | forged, "POST", "x" * 100_000)["size"], 100_000)
             seen = servers.auth_request
             values = [seen[f"x-forwarded-{name}"].split(",")[0] for name in ["host", "uri", "method", "proto", "for"]]
@@ -208,6 +209,35 @@ class EveryProxy(unittest.TestCase):
 
 
 class Edge(EveryProxy):
+    def test_both_servers_get_the_same_client_address(self):
+        names = ["X-Real-IP", "x_real_ip", "X_Forwarded_For", "X-Forwarded_For", "Forwarded"]
+        sent = ANN | dict.fromkeys(names, "10.9.9.9") | {"X-Forwarded-For": "203.0.113.9"}
+
+        def addresses(headers):
+            return [(name, value) for name, value in headers if re.fullmatch("x.real.ip|x.forwarded.for|forwarded", name)]
+
+        for source, expected in [("127.0.0.2", "127.0.0.2"), (TRUSTED_PROXY, f"203.0.113.9, {TRUSTED_PROXY}")]:
+            for host in ["wiki", "admin", "a"]:
+                for seen in [received(host, headers=sent, source=source)["headers"], servers.auth_request.items()]:
+                    self.assertEqual(addresses(seen), [("x-forwarded-for", expected)], host)
+
+    def test_a_client_behind_a_proxy_cannot_choose_the_rule_of_the_authentication_server(self):
+        forged = {f"X-Forwarded-{name}": "forged" for name in ["Host", "Uri", "Method", "Proto", "Prefix", "Port"]}
+        received("wiki", "/a", ANN | forged | {"X_Forwarded_Host": "forged"}, source=TRUSTED_PROXY)
+        self.assertNotIn("forged", servers.auth_request.values())
+        self.assertEqual(servers.auth_request["x-forwarded-host"], "wiki.example.org")
+
+    def test_own_security_headers_are_kept_or_their_loss_is_reported(self):
+        headers, settings = request("api", "/strict").headers, proxy.edge.read_settings()
+        lost = [name.lower() for name, value in servers.STRICT_HEADERS.items() if headers.get_all(name) != [value]]
+        self.assertEqual(len(lost), 0 if KIND == "haproxy" else 2)
+        settings["routes"] = [route | {"health": "/strict"} for route in settings["routes"]]
+        reported = proxy.edge.replaced_headers(settings, {one["name"]: one["upstreams"] for one in settings["routes"]})
+        self.assertEqual(reported, {"app-api": lost} if lost else {})
+
+    def test_a_name_can_end_with_a_dot(self):
+        self.assertEqual([received(f"{name}.example.org.")["app"] for name in "ab"], ["site", "tenants"])
+
     def test_a_health_check_looks_like_a_request(self):
         wait_until(lambda: {"site", "tenants"} <= servers.health_checks.keys())
         for app, host in [("site", "example.org"), ("tenants", "health.example.org")]:

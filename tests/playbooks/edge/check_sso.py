@@ -54,6 +54,8 @@ class SignOn(unittest.TestCase):
     def test_a_user_returns_to_the_page_with_the_identity_from_the_provider(self):
         self.assertEqual(self.sign_in("ann@example.org"), (302, PAGE))
         status, _, body = self.get(PAGE, "-H", "X-Auth-Request-Email: forged", "-H", "X-Auth-Request-Groups: forged")
+        headers = json.loads(self.get(PAGE, "-H", "X-Real-IP: 10.9.9.9", "-H", "X_Real_IP: 10.9.9.9")[2])["headers"]
+        self.assertEqual([header for header in headers if "real" in header[0]], [["x-real-ip", "127.0.0.1"]])
         self.assertEqual((status, json.loads(body)["app"]), (200, "wiki"))
         self.assertIn(["x-auth-request-email", "ann@example.org"], json.loads(body)["headers"])
         self.assertNotIn("forged", body)

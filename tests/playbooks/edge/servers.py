@@ -10,6 +10,7 @@ health_checks = {}
 auth_request = {}
 # The name and address of each instance that fails its health check and all authentication.
 unhealthy = set()
+STRICT_HEADERS = {"X-Frame-Options": "DENY", "Strict-Transport-Security": "max-age=63072000; includeSubDomains"}
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -49,6 +50,8 @@ class Handler(BaseHTTPRequestHandler):
             return self.authenticate()
         if self.path == "/health":
             health_checks[name] = self.headers
+        if self.path == "/strict":
+            return self.respond(200, "", STRICT_HEADERS.items())
         if self.path == "/sleep":
             time.sleep(2)
         size = len(self.rfile.read(int(self.headers["Content-Length"] or 0)))

@@ -92,12 +92,7 @@ impl ImageDelivery {
         let (image, key) = (&build.image, (host.to_owned(), build.image.clone()));
         let (architecture, present) = node(host, link).inventory().await?;
         let mut progress = self.progress.lock().await;
-        let origin = match progress.origins.get(&(image.clone(), architecture.clone())) {
-            Some(known) => known.clone(),
-            None => self.find_or_build(build, &architecture, links, &report).await,
-        };
-        progress.origins.insert((image.clone(), architecture.clone()), origin.clone());
-        let origin = origin?;
+        let origin = self.origin(build, &architecture, links, &mut progress, &report).await?;
         if origin.engine.location() == host || progress.uploaded.contains(&key) {
             return Ok(());
         }
@@ -121,6 +116,30 @@ impl ImageDelivery {
         );
         sink.event(Event::Note { text });
         Ok(())
+    }
+
+    async fn origin(
+        &self,
+        build: &Build,
+        architecture: &str,
+        links: &Links,
+        progress: &mut Progress,
+        report: &(dyn Fn(String) + Sync),
+    ) -> Result<StoredImage, String> {
+        let key = (build.image.clone(), architecture.to_owned());
+        if let Some(known) = progress.origins.get(&key) {
+            return known.clone();
+        }
+        let origin = self.find_or_build(build, architecture, links, report).await;
+        // An engine has one image per tag, so this one has replaced its build for another architecture.
+        let is_replaced = |other: &StoredImage| {
+            origin.as_ref().is_ok_and(|new| new.engine.location() == other.engine.location())
+        };
+        progress
+            .origins
+            .retain(|(image, _), other| *image != build.image || !other.as_ref().is_ok_and(is_replaced));
+        progress.origins.insert(key, origin.clone());
+        origin
     }
 
     async fn find_or_build(

@@ -116,7 +116,10 @@ impl Engine {
         let platform = format!("linux/{architecture}");
         let options = [&*path, "--tag", image, "--platform", &platform, "--file", &context.dockerfile];
         let arguments = context.arguments.iter().flat_map(|argument| ["--build-arg", argument]);
-        let script = format!("hac_build {}", words(options.into_iter().chain(arguments)));
+        let mut script = format!("hac_build {}", words(options.into_iter().chain(arguments)));
+        if matches!(self, Self::Node { .. }) {
+            script.push_str(" && hac_expire_cache");
+        }
         self.run(&script).await.map(drop)
     }
 

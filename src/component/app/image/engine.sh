@@ -22,6 +22,9 @@ hac_build() {
     return $hac_status
 }
 
+# Removes the build cache that no build has used for 30 days.
+hac_expire_cache() { "$ENGINE" builder prune --force --filter until=720h >/dev/null 2>&1 || :; }
+
 # hac_prune REPOSITORY IMAGE...: removes the repository's other images. The listed ones keep the build cache alive.
 hac_prune() {
     hac_repository=$1 && shift

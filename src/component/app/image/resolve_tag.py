@@ -32,7 +32,7 @@ def split_image(image: str) -> tuple[str, str, str]:
 def curl(flag: str, options: Options) -> str:
     """Sends a request over HTTPS. The options can hold a password, so they are not arguments."""
     config = "".join(f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in options)
-    command = ["curl", "-qsS", "--max-time", "3", "--proto", "=https", flag, "--config", "-"]
+    command = ["curl", "-qsS", "--max-time", "3", "--proto", "=https", "--location", flag, "--config", "-"]
     result = subprocess.run(command, input=config, capture_output=True, text=True)
     if result.returncode:
         raise ValueError(result.stderr.splitlines()[0])

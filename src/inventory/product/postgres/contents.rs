@@ -10,9 +10,10 @@ use super::objects::{
     PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSchema, PostgresUser,
 };
 use crate::base::sql::token;
-use crate::inventory::product::app::built_in_apps;
+use crate::inventory::product::app::{built_in_apps, has_app};
 use crate::inventory::table::Table as _;
 use crate::inventory::tables::Tables;
+use crate::secrets::NEXT_SUFFIX;
 
 /// The superuser that exists in every instance.
 const SUPERUSER: &str = "postgres";
@@ -35,6 +36,11 @@ impl Contents {
         let postgres = &tables.postgres;
         let (owner, database) = timescaledb_defaults(tables, instance).unzip();
         let users = postgres.user.iter().filter(|item| item.instance == instance).cloned();
+        // A user gets its second login only together with an application.
+        let users = users.map(|user| PostgresUser {
+            gradual_rotation: user.gradual_rotation.filter(|_| has_app(tables, &user)),
+            ..user
+        });
         let databases = postgres.database.iter().filter(|item| item.instance == instance).cloned();
         let apps = built_in_apps(tables).into_iter().filter(|_| instance == PostgresInstance::Cluster);
         Self {
@@ -53,16 +59,35 @@ impl Contents {
     /// Returns the named lists that playbooks iterate over.
     pub(crate) fn lists(&self) -> [(&'static str, Value); 9] {
         [
-            ("users", self.users.iter().map(user).collect()),
+            (
+                "users",
+                self.users.iter().map(user).chain(self.users.iter().filter_map(rotation_user)).collect(),
+            ),
             ("databases", self.databases.iter().map(|database| self.database(database)).collect()),
             ("locales", self.locales().into()),
             ("schemas", self.schemas.iter().map(|schema| self.schema(schema)).collect()),
             ("session_defaults", self.session_defaults().into()),
             ("extensions", self.databases.iter().flat_map(|database| self.extensions(database)).collect()),
             ("grants", self.grants.iter().map(|grant| self.grant(grant)).collect()),
-            ("hba", self.hba.iter().map(PostgresHba::line).chain(self.isolation_rules()).collect()),
+            (
+                "hba",
+                self.hba.iter().flat_map(|rule| self.hba_lines(rule)).chain(self.isolation_rules()).collect(),
+            ),
             ("logins", self.logins().into()),
         ]
+    }
+
+    /// Returns the rule's line, and its equivalents for the rotation logins of the users that it matches by name.
+    fn hba_lines(&self, rule: &PostgresHba) -> Vec<String> {
+        let is_same_user = &*rule.database == "sameuser";
+        let equivalent = |user: &PostgresUser| {
+            let login = user
+                .rotation_login()
+                .filter(|_| *rule.user == *user.name || (is_same_user && &*rule.user == "all"))?;
+            let database = if is_same_user { (&*user.name).into() } else { rule.database.clone() };
+            Some(PostgresHba { user: login.as_str().into(), database, ..rule.clone() }.line())
+        };
+        [rule.line()].into_iter().chain(self.users.iter().filter_map(equivalent)).collect()
     }
 
     /// Returns the `pg_hba` rules that keep an isolated application and the others out of each other's databases.
@@ -77,9 +102,12 @@ impl Contents {
             let others = self.app_databases.iter().filter(|(other, is_other_isolated)| {
                 (*is_isolated || *is_other_isolated) && is_declared(other) && !usable.contains(&**other)
             });
-            rules.extend(
-                others.map(|(other, _)| format!("host {} {} all reject", token(other), token(owner))),
-            );
+            for (other, _) in others {
+                let logins = [owner.to_owned()].into_iter().chain(user.rotation_login());
+                rules.extend(
+                    logins.map(|login| format!("host {} {} all reject", token(other), token(&login))),
+                );
+            }
         }
         rules
     }
@@ -193,6 +221,18 @@ impl Contents {
                 json!({ "user": user, "database": database, "name": name.to_lowercase(), "value": value.to_string() })
             }));
         }
+        for user in &self.users {
+            let Some(login) = user.rotation_login() else { continue };
+            let mut copies: Vec<Value> =
+                items.iter().filter(|item| item["user"] == *user.name).cloned().collect();
+            if !user.parameters.keys().any(|name| name.eq_ignore_ascii_case("role")) {
+                copies.push(json!({ "database": "", "name": "role", "value": user.name }));
+            }
+            for mut copy in copies {
+                copy["user"] = json!(login);
+                items.push(copy);
+            }
+        }
         items
     }
 
@@ -248,6 +288,18 @@ fn user(user: &PostgresUser) -> Value {
         "member_of": groups.join(" "),
         "groups": user.member_of,
     })
+}
+
+fn rotation_user(owner: &PostgresUser) -> Option<Value> {
+    let mut login = user(&PostgresUser {
+        name: owner.rotation_login()?.as_str().into(),
+        member_of: vec![owner.name.clone()],
+        connection_limit: owner.connection_limit,
+        ..PostgresUser::defaults()
+    });
+    login["password"] = json!(format!("{}{NEXT_SUFFIX}", owner.password.as_ref()?.name()));
+    login["acts_as"] = json!(owner.name);
+    Some(login)
 }
 
 fn limit(limit: Option<impl Into<i64>>) -> i64 {

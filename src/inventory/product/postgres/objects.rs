@@ -42,6 +42,8 @@ table! {
         password: Option<SecretName>;
         /// manage the role's password; false leaves the current password unchanged
         set_password: bool = true;
+        /// keep the old password valid until the applications have the new one, by way of a second login
+        gradual_rotation: Option<bool>;
         /// allow the role to log in; false for a group role
         login: bool = true;
         /// make the role a superuser
@@ -157,6 +159,14 @@ table! {
         database: Option<PostgresName>;
         /// output plugin of a logical slot; use "pgoutput" for publications
         plugin: Word = "pgoutput".into();
+    }
+}
+
+impl PostgresUser {
+    /// Returns the login that acts as this user while its password is rotated.
+    pub(crate) fn rotation_login(&self) -> Option<String> {
+        let is_gradual = self.gradual_rotation == Some(true) && self.instance == PostgresInstance::Cluster;
+        (is_gradual && self.password.is_some()).then(|| format!("{}_rotation", self.name))
     }
 }
 

@@ -3,8 +3,8 @@
 use super::releases::{change_tag, check_release, expect_failed_apply};
 use super::site::{Site, apply, trust};
 use super::{check_first_apply, faults, operations};
-use crate::command::{Result, ensure};
-use crate::lab::NODES;
+use crate::command::{Result, ensure, wait_for};
+use crate::lab::{NODES, seconds};
 use crate::page::DocPage;
 use crate::stage::Stage;
 use crate::{kubernetes, private_registry};
@@ -73,6 +73,33 @@ fn check_rollback(stage: &mut Stage) -> Result {
     change_tag(stage, "api", "crashing", "1.1")
 }
 
+/// Adds a configuration file, and changes it together with the database's password.
+fn check_files_and_rotation(stage: &mut Stage) -> Result {
+    let files = "[app]\nfiles = { \"/etc/api.conf\" = \"api.conf\" }\n";
+    stage.workdir.edit("[app]\n", files)?;
+    for word in ["first", "second"] {
+        stage.workdir.write("api.conf", &format!("{word} ${{hacluster.DATABASE_USER}}\n"))?;
+        if word == "second" {
+            stage
+                .workdir
+                .shell(&stage.lab, seconds(60), "hacluster secrets rotate postgres-forum_user")?
+                .run()?
+                .ok()?;
+        }
+        apply(stage)?;
+        wait_for("the new file in every pod", seconds(60), seconds(2), || {
+            let texts =
+                stage.lab.on_all(&NODES, "cat /proc/[0-9]*/root/etc/api.conf 2>/dev/null || :")?.concat();
+            ensure!(
+                texts.lines().count() >= 3 && texts.lines().all(|line| line == format!("{word} forum_user")),
+                "{texts}"
+            );
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
 pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     let site = &THREE_NODES;
     prepare(stage)?;
@@ -91,7 +118,8 @@ pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
         change_tag(stage, "api", "1.1", "bad-migration")?;
         expect_failed_apply(stage, &["already exists", "nothing was released"])?;
         change_tag(stage, "api", "bad-migration", "1.1")?;
-        check_rollback(stage)
+        check_rollback(stage)?;
+        check_files_and_rotation(stage)
     })?;
     site.wait_for_page(stage, "/", "1.1")?;
     apply(stage)?;

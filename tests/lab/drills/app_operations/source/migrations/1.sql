@@ -1,0 +1,1 @@
+create table visits (login text default session_user);
