@@ -19,6 +19,8 @@ fn vagrant_settings(inventory: &Path, key: &str) -> String {
     fs::write(home.path().join(".ssh/id_ed25519.pub"), key).unwrap();
     let mut ruby = Command::new("ruby");
     ruby.arg(root().join("tests/vagrant/record.rb")).arg(root().join("vagrant/Vagrantfile"));
+    let binaries = Path::new(env!("CARGO_BIN_EXE_hacluster")).parent().unwrap();
+    ruby.env("PATH", format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap()));
     ruby.env_remove("VAGRANT_BOX").env("VAGRANT_KVM", "0");
     let output = ruby.env("HOME", home.path()).env("HACLUSTER_FILE", inventory).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -55,20 +57,33 @@ fn vagrant_starts_the_machines_of_an_inventory() {
             .collect();
         assert!(!hosts.is_empty());
         assert_eq!(found, hosts, "{}", path.display());
-        assert!(output.contains("echo 'ssh-ed25519 AAAA operator' >/root/.ssh/authorized_keys"), "{output}");
+        assert!(output.contains(r"echo ssh-ed25519\ AAAA\ operator >/root/.ssh/authorized_keys"), "{output}");
     }
 }
 
 #[test]
 fn the_default_box_is_the_local_file_that_the_box_script_builds() {
     let output = vagrant_settings(&root().join("vagrant/cluster.toml"), "ssh-ed25519 AAAA operator");
-    let url = output.lines().find_map(|line| line.strip_prefix("vm box_url= file://"));
+    let url = output.lines().find_map(|line| line.strip_prefix("node1 vm box_url= file://"));
     assert!(url.is_some_and(|path| path.ends_with("/vagrant/hacluster.box")), "{output}");
-    assert!(output.lines().any(|line| line == "vm box= hacluster"), "{output}");
+    assert!(output.lines().any(|line| line == "node1 vm box= hacluster"), "{output}");
 }
 
 #[test]
 fn kvm_can_be_turned_off() {
     let output = vagrant_settings(&root().join("vagrant/cluster.toml"), "ssh-ed25519 AAAA operator");
     assert!(output.lines().any(|line| line.ends_with("driver= qemu")), "{output}");
+}
+
+#[test]
+fn the_layout_of_the_inventory_does_not_matter() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, text) = (
+        directory.path().join("cluster.toml"),
+        "node = [{ address = '10.1.0.5', name = 'a' }]\n\
+        cluster = { name = 'one', ha = false }\nnetwork.subnet = '10.1.0.0/24'\n[postgres]\n",
+    );
+    fs::write(&path, text).unwrap();
+    let output = vagrant_settings(&path, "ssh-ed25519 AAAA operator");
+    assert!(output.contains("--network=hacluster-10.1.0.0-24 --ip=10.1.0.5"), "{output}");
 }

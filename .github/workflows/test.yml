@@ -51,6 +51,21 @@ jobs:
       - run: sudo apt-get install -y openssh-server jq
       - run: sudo tests/single-node --overwrite-this-machine target/debug/hacluster 16
 
+  vagrant:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init --cgroupns=host --tmpfs /run:exec --volume /root/.cache
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: tests/lab/lab prepare
+      - run: cargo test --locked --test lab -- vagrant-docker
+        env:
+          HACLUSTER_LAB: full
+          HACLUSTER_LAB_CACHE: /root/.cache/hacluster-lab
+
   # The test suite needs Linux, so this job runs the commands that need no node.
   macos:
     runs-on: macos-15

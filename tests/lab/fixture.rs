@@ -9,7 +9,7 @@
 
 use crate::command::Result;
 use crate::drills::fixtures;
-use crate::lab::{HostOs, is_vagrant};
+use crate::lab::HostOs;
 use crate::stage::Stage;
 
 /// The state of the hosts at the start of a drill.
@@ -81,7 +81,7 @@ impl StartState {
         match self {
             Self::Bare => HostOs::BareTrixie,
             Self::Bookworm => HostOs::Bookworm,
-            Self::FreshWithContainers | Self::Kubernetes if !is_vagrant() => HostOs::TrixieWithContainers,
+            Self::FreshWithContainers | Self::Kubernetes => HostOs::TrixieWithContainers,
             _ => HostOs::Trixie,
         }
     }

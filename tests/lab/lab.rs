@@ -27,11 +27,6 @@ pub fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-/// Returns whether the hosts are Vagrant's virtual machines instead of containers.
-pub fn is_vagrant() -> bool {
-    env::var("HACLUSTER_LAB").is_ok_and(|lab| lab == "vagrant")
-}
-
 /// The operating system variant that lab hosts run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HostOs {
@@ -142,8 +137,7 @@ impl Lab {
     /// Like `try_sh`, for a query that is polled. It enters a container directly, because an SSH login costs more
     /// CPU time than most queries.
     pub fn query(&self, host: &str, text: &str) -> Result<Output> {
-        let method = if is_vagrant() { "sh" } else { "enter" };
-        self.command(seconds(20), &[method, host, "sh", "-s"]).stdin(text).run()
+        self.command(seconds(20), &["enter", host, "sh", "-s"]).stdin(text).run()
     }
 
     /// Starts a shell script on a host in the background, with a two-minute timeout.

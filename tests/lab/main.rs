@@ -85,7 +85,7 @@ run the full and soak tiers, whose results are recorded.
 --names                 list the drills of the full tier
 HACLUSTER_LAB=full      run every scenario once
 HACLUSTER_LAB=soak      run the repetitions, the long waits and the timing drills
-HACLUSTER_LAB=vagrant   use virtual machines, and skip drills that Vagrant cannot run
+HACLUSTER_LAB=vagrant   run vagrant/test on this machine instead of the drills
 HACLUSTER_LAB_SLOWER=5  multiply all time limits, for emulated machines
 HACLUSTER_LAB_KEEP=1    leave the lab running at the end
 HACLUSTER_LAB_PARALLEL=2 use that many labs
@@ -97,6 +97,15 @@ HACLUSTER_LAB_BINARY=F  test this hacluster binary instead of the one just built
 HACLUSTER_LAB_ARTIFACTS=DIR  K3s and other files that no registry has, with an index.toml";
 
 const COVERAGE_TEST: &str = "every_case_of_the_matrix_is_in_one_place";
+
+fn run_vagrant_test() -> ! {
+    use std::os::unix::process::CommandExt as _;
+    let binaries = std::path::Path::new(env!("CARGO_BIN_EXE_hacluster")).with_file_name("");
+    let path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap_or_default());
+    let error =
+        std::process::Command::new(lab::repository_root().join("vagrant/test")).env("PATH", path).exec();
+    exit_with_error(&format!("cannot run vagrant/test: {error}"))
+}
 
 fn main() {
     hacluster::component::register();
@@ -113,6 +122,9 @@ fn main() {
     }
     if let Some(result) = run_client(&args) {
         return result.unwrap_or_else(|error| exit_with_error(&error));
+    }
+    if std::env::var("HACLUSTER_LAB").is_ok_and(|lab| lab == "vagrant") {
+        run_vagrant_test();
     }
     let request = parse_request(&args).unwrap_or_else(|error| exit_with_error(&error));
     let (names, all) = (&request.names[..], drills::all());

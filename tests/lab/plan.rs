@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use crate::backlog::{Backlog, Urgency};
 use crate::command::{Result, ensure};
-use crate::lab::is_vagrant;
 use crate::pages::promised_drills;
 use crate::run_record::Verdict;
 use crate::runner::{Drill, DrillResult, should_keep_lab};
@@ -147,7 +146,6 @@ fn skip_reason(drill: &Drill, is_named: bool, promised: &[String]) -> Option<&'s
     match (Tier::of_run(), drill.tier) {
         (_, Tier::Artifacts) if artifacts::directory().is_none() => Some("no HACLUSTER_LAB_ARTIFACTS"),
         (Tier::Quick, Tier::Quick) | (Tier::Soak, Tier::Soak | Tier::Repeated) => None,
-        (Tier::Quick, _) if is_named && is_vagrant() => None,
         (Tier::Quick | Tier::Full, Tier::Soak) => Some("soak tier only"),
         (Tier::Quick, _) => Some("full tier only"),
         (Tier::Soak, _) if !is_named && !is_promised => Some("measures no guarantee"),

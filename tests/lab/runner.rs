@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use crate::command::{Result, slowdown_factor};
 use crate::fixture::StartState;
-use crate::lab::is_vagrant;
 use crate::observed::{self, run_with_checks};
 use crate::plan::{Batch, RunPlan};
 use crate::priority::RaisedPriority;
@@ -202,12 +201,6 @@ fn rounded(duration: Duration) -> f64 {
 /// Returns the verdict and summary of a drill that ended with an error, and prints diagnostics for
 /// a failure if `should_report` is set.
 fn handle_error(stage: &Stage, name: &str, error: &str, should_report: bool) -> (Verdict, String) {
-    // `tests/lab/lib/vagrant.sh` prints this message for an operation that Vagrant does not
-    // support.
-    let unsupported = error.lines().find(|line| line.starts_with("lab: Vagrant's machines have no "));
-    if let Some(unsupported) = unsupported.filter(|_| is_vagrant()) {
-        return (Verdict::Skipped, unsupported.to_owned());
-    }
     if should_report {
         print_diagnostics(stage, name, error);
     }

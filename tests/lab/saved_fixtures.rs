@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::binary::tested_binary_digest;
 use crate::command::{Result, slowdown_factor};
 use crate::fixture::{Fixture, StartState};
-use crate::lab::{Lab, is_vagrant, repository_root, seconds};
+use crate::lab::{Lab, repository_root, seconds};
 use crate::operator_dir::read;
 
 /// The backups of an older fixture would soon count as overdue.
@@ -38,9 +38,6 @@ impl SavedFixture {
 
     /// Saves the lab's snapshot. A fixture that is built from new hosts replaces all others, because they contain it.
     pub fn save(&self, lab: &Lab, fixture: &Fixture) -> Result {
-        if is_vagrant() {
-            return Ok(());
-        }
         let directory = directory(lab);
         let failure = |error: std::io::Error| format!("{}: {error}", directory.display());
         if fixture.parent == StartState::Fresh && directory.exists() {
@@ -56,7 +53,7 @@ impl SavedFixture {
         let path = description(lab, fixture);
         let age = path.metadata().ok()?.modified().ok()?.elapsed().ok()?;
         let saved: Self = toml::from_str(&read(&path).ok()?).ok()?;
-        (!is_vagrant() && age < MAX_AGE && saved.basis == basis(lab).ok()?).then_some(saved)
+        (age < MAX_AGE && saved.basis == basis(lab).ok()?).then_some(saved)
     }
 
     pub fn forget(lab: &Lab, fixture: &Fixture) {

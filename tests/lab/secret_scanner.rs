@@ -12,7 +12,7 @@ use std::{fs, thread};
 
 use crate::command::{Output, Result, ensure};
 use crate::inserter::unix_time;
-use crate::lab::{HOSTS, Lab, is_vagrant, seconds};
+use crate::lab::{HOSTS, Lab, seconds};
 use crate::operator_dir::OperatorDir;
 use crate::secret_patterns::SecretPatterns;
 
@@ -313,8 +313,7 @@ fn search_host(lab: &Lab, host: &str, patterns: &SecretPatterns, search_script: 
         patterns.lines()
     );
     // Entering a container also works if a drill has cut off its network or its SSH server.
-    let method = if is_vagrant() { "sh" } else { "enter" };
-    let output = lab.command(seconds(120), &[method, host, "sh", "-s"]).stdin(script).run()?;
+    let output = lab.command(seconds(120), &["enter", host, "sh", "-s"]).stdin(script).run()?;
     if output.stderr.contains(&format!("{host} is off")) {
         return Ok(String::new());
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::cluster::ClusterClient;
 use crate::command::{Output, Result, RunningCommand, ensure};
 use crate::fixture::{Fixture, StartState};
-use crate::lab::{HOSTS, HostOs, Lab, is_vagrant, seconds};
+use crate::lab::{HOSTS, HostOs, Lab, seconds};
 use crate::observed::OutageLimits;
 use crate::operator_dir::{OperatorDir, Secrets, read};
 use crate::saved_fixtures::SavedFixture;
@@ -139,12 +139,8 @@ impl Stage {
     }
 
     fn renew_hosts(&mut self, state: StartState) -> Result {
-        // Vagrant's snapshots end with their machines.
-        self.is_up &= !is_vagrant();
         self.leave_hosts(state.host_os())?;
-        if !is_vagrant() {
-            self.lab.control(&["clear"])?;
-        }
+        self.lab.control(&["clear"])?;
         self.lab.up()?;
         // A new cluster gets new secrets. An old CA would also work with new hosts, but a ledger
         // without its secrets is an error by design.

@@ -1,5 +1,5 @@
 # Evaluates a Vagrantfile without Vagrant. Prints each setting on one line, prefixed with the
-# name of its machine or provider.
+# name of its machine.
 class Settings < BasicObject
   def initialize(*path) = @path = path
 
@@ -7,7 +7,8 @@ class Settings < BasicObject
     return ::Settings.new(*@path, name) if words.empty? && options.empty?
 
     ::Kernel.puts [*@path, name, *words, *options.flatten].join(" ")
-    block&.call(::Settings.new(words.first))
+    settings = ::Settings.new(name == :define ? words.first : @path.first)
+    block&.call(settings, settings)
   end
 end
 

@@ -9,6 +9,7 @@
 
 mod adopt;
 mod alter_system;
+mod app_operations;
 mod apps;
 mod apt_lock;
 mod restore_from_s3;
@@ -116,6 +117,7 @@ mod sentinel;
 mod clock_skew;
 mod sites;
 mod slots;
+mod slow_node;
 mod speed;
 mod backup_copies;
 mod backup_faults;
@@ -136,6 +138,7 @@ mod two_servers;
 mod unreachable;
 mod updates;
 mod url;
+mod vagrant;
 mod vendor_repository;
 mod vip_provider;
 mod year;
@@ -190,6 +193,9 @@ const OTHERS: &[&[Drill]] = &[
     alter_system::DRILLS,
     apps::DRILLS,
     real_apps::DRILLS,
+    app_operations::DRILLS,
+    slow_node::DRILLS,
+    vagrant::DRILLS,
     real_kernel::DRILLS,
     apt_lock::DRILLS,
     backup_copies::DRILLS,

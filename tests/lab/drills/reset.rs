@@ -20,8 +20,6 @@ const MEBIBYTES: i64 = 1024;
 
 fn check_reset_frees_space(stage: &mut Stage) -> Result<String> {
     let lab = &stage.lab;
-    // Only container hosts share storage. Under Vagrant, this call makes the runner skip the drill.
-    lab.control(&["root", "node1"])?;
     let used = || -> Result<i64> {
         let output = lab.sh("nas", "df -m --output=used / | tail -n 1")?;
         output.trim().parse().map_err(|_| format!("df printed {output}"))

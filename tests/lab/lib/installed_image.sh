@@ -27,7 +27,7 @@ install_without_starting() {
 ensure_host_image() {
     local bare image one old work=$IMAGES/installed-building
     bare=$(ensure_image)
-    if [[ ${HACLUSTER_LAB_INSTALLED:-} != 1 || $SUITE != trixie || ${HACLUSTER_LAB:-} == vagrant ]]; then
+    if [[ ${HACLUSTER_LAB_INSTALLED:-} != 1 || $SUITE != trixie ]]; then
         say "$bare"
         return
     fi

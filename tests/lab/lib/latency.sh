@@ -28,7 +28,6 @@ set_latency() {
     local round_trip=${1:-} site sites=() from to
     [[ $round_trip != off ]] || { remove_latency; return; }
     [[ $round_trip =~ ^[1-9][0-9]*$ && $# -ge 3 ]] || die "lab latency MS SITE SITE... | off"
-    [[ ${HACLUSTER_LAB:-} != vagrant ]] || cannot latency
     network_exists || die "lab is down"
     for site in "${@:2}"; do sites+=("$(site_addresses "$site")"); done
     remove_latency

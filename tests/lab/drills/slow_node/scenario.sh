@@ -1,0 +1,38 @@
+# shellcheck shell=bash
+# Installs the cluster that `init` writes, while its first primary has a tenth of a core.
+# shellcheck source=tests/lab/drills/scenario_helpers.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../scenario_helpers.sh"
+export HOME=$PWD HACLUSTER_FILE=new/cluster.toml
+# The results go to descriptor 3.
+exec 3>&1 >&2
+
+prepare() {
+    lab kill nas
+    lab cpu node1 10
+    mkdir -p .ssh new
+    cp -p "$HACLUSTER_LAB_CACHE"/id_ed25519{,.pub} .ssh
+    hacluster init 192.168.15.10{1,2,3} --name cold --accept-new
+}
+
+install() {
+    apply
+    echo "applied in $SECONDS s" >&3
+}
+
+converged() {
+    is_converged
+    prints 0 'No changes' apply
+    eventually hacluster status
+}
+
+# A guard that takes 12 s stands for a node that is slower still.
+longer_probes() {
+    mkdir -p new/playbooks
+    printf '%s\n' '[playbook]' 'name = "slow"' 'title = "slow"' 'on = "base"' \
+        '[[step]]' 'name = "slow"' 'command = { run = "true", unless = "sleep 12" }' >new/playbooks/slow.toml
+    prints 1 probe_timeout apply
+    printf '[ssh]\nprobe_timeout = "40s"\n' >>$HACLUSTER_FILE
+    prints 0 'No changes' apply
+}
+
+run_phases "$@"
