@@ -14,7 +14,7 @@ use super::check::RULES;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::problem::{MAX_PROBLEMS, Problem, Severity};
 use crate::base::span::{Source, line_indices};
-use crate::inventory::product::app_files::AppFile;
+use crate::inventory::product::app::read_app_files;
 use crate::inventory::product::dr::{is_region_file, region_files};
 
 use super::catalog::Catalog;
@@ -243,7 +243,7 @@ fn model(
     let mut tables = Tables::read(document, catalog, &mut reader);
     if purpose != Purpose::OtherRegion {
         tables.other_regions = read_other_regions(&source.name, &tables);
-        tables.app_files = AppFile::read_all(Path::new(&source.name), &tables);
+        tables.app_files = read_app_files(Path::new(&source.name), &tables);
     }
     let read = Inventory {
         tables,

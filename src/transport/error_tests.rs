@@ -54,5 +54,6 @@ fn closed_connection_and_timeout_have_different_hints() {
     let message = |why: &str| unreachable_error(&target, why).to_string();
     assert!(message("connection reset by peer").contains("sshd closed the connection"));
     assert!(message("the connection was closed during login").contains("sshd closed the connection"));
-    assert!(message("SSH login timed out after 5 s").contains("the host is up"));
+    assert!(message("SSH login timed out after 5 s").contains("raise `connect_timeout`"));
+    assert!(message("timed out after 5 s").contains("the host is up"));
 }

@@ -41,7 +41,7 @@ k3s = { enabled = true, registry = [{ host = "ghcr.io", username = "you", passwo
 metallb = { enabled = true }
 ingress = { enabled = true }
 cloudflare = { enabled = true }
-app = { enabled = true, image = "example.org/app:1" }
+app = { enabled = true, image = "example.org/app:1", migrate = ["up"] }
 backup = { enabled = true, host = "nas" }
 backup_copy = { enabled = true }
 data_backup = { enabled = true }
@@ -101,8 +101,10 @@ const EXEMPT_KEYS: &[(&str, &str)] = &[
     ("ssh.host_keys", "how commands know a host"),
     ("ssh.agent", "how commands log in"),
     ("ssh.connect_timeout", "how long commands wait for a connection"),
+    ("ssh.probe_timeout", "how long commands wait for a probe"),
     ("ssh.step_timeout", "how long `apply` waits for a step"),
     ("ssh.run_timeout", "how long `apply` lasts at most"),
+    ("postgres.user.gradual_rotation", "whether `secrets rotate` keeps the old password for a time"),
     ("postgres.database.replaceable", "whether `import backup` may replace the database"),
     ("postgres.database.mask", "which values `import backup` copies"),
     ("secrets.recipients", "to whom `secrets` encrypts"),

@@ -1,9 +1,12 @@
 //! The applications that run as Docker containers, with their nodes and ports, and the schedules of
 //! jobs on Kubernetes or Nomad.
 
+use std::path::Path;
+
 use serde_json::{Value as Json, json};
 
 use crate::inventory::host::Host;
+use crate::inventory::product::app_files::AppFile;
 use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresUser};
 use crate::inventory::tables::{DeclaredTable, Tables};
 use crate::inventory::value::volume::{Volume, VolumeKind, is_system_path};
@@ -13,6 +16,20 @@ const FIRST_DEFAULT_PORT: u16 = 20_000;
 const DEFAULT_PORT_COUNT: u16 = 10_000;
 /// The directory of the named volumes on a Docker node.
 const VOLUMES_DIR: &str = "/var/lib/hacluster-volumes";
+
+/// Reads the configuration files of all applications, relative to the file `inventory`.
+pub(crate) fn read_app_files(inventory: &Path, tables: &Tables) -> Vec<AppFile> {
+    let mut files = Vec::new();
+    for app in built_in_apps(tables) {
+        files.extend(AppFile::read_all(
+            inventory,
+            app.text("name"),
+            &app.path_of("files"),
+            &app.values["files"],
+        ));
+    }
+    files
+}
 
 /// An enabled `[[app]]` table of an inventory without Kubernetes.
 #[derive(Debug, Clone)]

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use super::app::built_in_apps;
+use serde_json::Value as Json;
+
 use crate::base::plain_file;
 use crate::inventory::key::join_path;
-use crate::inventory::tables::Tables;
 
 /// Half of the size of a Kubernetes Secret.
 const MAX_BYTES: u64 = 512 << 10;
@@ -25,7 +25,8 @@ pub(crate) struct AppFile {
 }
 
 impl AppFile {
-    pub(crate) fn read_all(inventory: &Path, tables: &Tables) -> Vec<Self> {
+    /// Reads the entries of `files`, which is the value at `key` in the table of `app`.
+    pub(crate) fn read_all(inventory: &Path, app: &str, key: &str, files: &Json) -> Vec<Self> {
         let read = |source: &str| {
             let bytes = plain_file::read_limited(&inventory.with_file_name(source), MAX_BYTES)
                 .map_err(|error| error.to_string())?;
@@ -34,22 +35,18 @@ impl AppFile {
                 .filter(|text| !text.contains('\0'))
                 .ok_or_else(|| "it is not UTF-8 text".to_owned())
         };
-        let mut files = Vec::new();
-        for app in built_in_apps(tables) {
-            for (target, value) in app.values["files"].as_object().into_iter().flatten() {
-                let Some(value) = value.as_str() else { continue };
-                let source =
-                    (!value.starts_with("secret://")).then(|| value.trim_start_matches("./").to_owned());
-                files.push(Self {
-                    app: app.text("name").to_owned(),
-                    key: join_path(&app.path_of("files"), target),
-                    target: target.clone(),
-                    text: source.as_deref().map_or_else(|| Ok(value.to_owned()), read),
-                    source,
-                });
-            }
-        }
-        files
+        let entry = |(target, value): (&String, &Json)| {
+            let value = value.as_str()?;
+            let source = (!value.starts_with("secret://")).then(|| value.trim_start_matches("./").to_owned());
+            Some(Self {
+                app: app.to_owned(),
+                key: join_path(key, target),
+                target: target.clone(),
+                text: source.as_deref().map_or_else(|| Ok(value.to_owned()), read),
+                source,
+            })
+        };
+        files.as_object().into_iter().flatten().filter_map(entry).collect()
     }
 
     /// Returns the content with its references, which is empty if it cannot be read.
