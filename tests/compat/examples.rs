@@ -1,4 +1,4 @@
-//! Tests of the examples, lock files and command lines of release 0.2.0.
+//! Tests of the examples, lock files and command lines of releases 0.2.0 and 0.3.0.
 //!
 //! `9009f3a2/download-urls.txt` lists the URLs that its playbooks download for its
 //! examples, and `commands.txt` every command, flag, value and variable of its CLI reference.
@@ -52,6 +52,18 @@ fn every_example_loads() {
     }
 }
 
+#[test]
+fn every_example_of_0_3_0_is_valid() {
+    let (project, examples) = (TestProject::new(""), inventories("c5a994d0"));
+    for (name, text) in &examples {
+        write(&project, name, text);
+    }
+    for name in sample(examples.keys(), 5) {
+        let ended = project.run(&["--file", name, "validate"]);
+        assert_eq!(ended.code, 0, "{name}: {}", ended.err);
+    }
+}
+
 /// A changed default version or URL would need another `pin` before the first `plan` after an upgrade.
 #[test]
 fn the_lock_file_still_pins_every_download() {
@@ -93,7 +105,7 @@ fn is_accepted(root: &clap::Command, line: &str) -> bool {
 fn every_command_flag_and_variable_still_exists() {
     let mut root = Cli::command();
     root.build();
-    let lines = fs::read_to_string(fixture("commands.txt")).unwrap();
+    let lines = fs::read_to_string(fixture("commands.txt")).unwrap() + include_str!("c5a994d0/commands.txt");
     assert!(lines.lines().count() > 250);
     assert_eq!(lines.lines().filter(|line| !is_accepted(&root, line)).collect::<Vec<_>>(), [""; 0]);
     for line in

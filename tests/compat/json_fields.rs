@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 /// The commits of the earlier releases, oldest first. Each has a directory in `tests/compat`.
-pub(crate) const RELEASES: [&str; 3] = ["d008000", "112e3be", "9009f3a2"];
+pub(crate) const RELEASES: [&str; 4] = ["d008000", "112e3be", "9009f3a2", "c5a994d0"];
 
-/// The JSON fields whose type changed between the releases d008000 and 112e3be. `docs/upgrading.md`
-/// lists them.
+/// The JSON fields whose type changed between the releases d008000 and 112e3be.
+/// `docs/upgrading-from-0.1.md` lists them.
 const REDEFINED: [&str; 2] = ["status.patroni_leader", "status.vip"];
 
 /// The JSON types seen at each path, such as `status.members[].host`.

@@ -18,8 +18,8 @@ const SHORTHANDS: [&str; 9] =
 /// The longest interval of each shorthand, in days.
 const SHORTHAND_DAYS: [u32; 9] = [1, 1, 1, 7, 31, 92, 184, 366, 366];
 
-/// The year of this release. A date in an earlier year can never trigger.
-const THIS_YEAR: u32 = 2026;
+/// The year of the first release. The limit does not follow the clock, because a valid inventory must stay valid.
+const FIRST_YEAR: u32 = 2026;
 
 /// Parses a calendar event, or a cron expression that means the same as one.
 pub(crate) fn schedule(text: &str) -> Result<String, InvalidValue> {
@@ -154,7 +154,7 @@ fn check_date(text: &str) -> Result<(), Reason> {
     let (year, month) = front.rsplit_once('-').map_or((None, front), |(year, month)| (Some(year), month));
     year.map_or(Ok(()), |year| check_field(year, "a year", &(1970..=2199)))?;
     let last = year.and_then(|year| year.split([',', '.', '/']).filter_map(|year| year.parse().ok()).max());
-    if last.is_some_and(|last: u32| last < THIS_YEAR) {
+    if last.is_some_and(|last: u32| last < FIRST_YEAR) {
         return Err(format!("{text} is in the past and never triggers"));
     }
     check_field(month, "a month", &(1..=12))?;

@@ -33,11 +33,13 @@ const fn upgrade_drill(name: &'static str, run: fn(&mut Stage) -> Result<String>
 }
 
 pub(super) const RELEASE_0_2_0: &str = RELEASES[2];
+pub(super) const RELEASE_0_3_0: &str = RELEASES[3];
 
 pub const UPGRADES: &[Drill] = &[
     upgrade_drill("upgrade-from-d008000", |stage| upgrade(stage, RELEASES[0])),
     upgrade_drill("upgrade-from-112e3be", |stage| upgrade(stage, RELEASES[1])),
     upgrade_drill("upgrade-from-9009f3a2", |stage| upgrade(stage, RELEASE_0_2_0)),
+    upgrade_drill("upgrade-from-c5a994d0", |stage| upgrade(stage, RELEASE_0_3_0)),
 ];
 
 pub const JSON: &[Drill] = &[Drill {
@@ -159,7 +161,11 @@ fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
         Ok(())
     })?;
     let refusal = stage.expect(1, &["apply", "old.plan"])?;
-    let expected = if release == RELEASE_0_2_0 { "0.2.0" } else { "0.1.0" };
+    let expected = match release {
+        RELEASE_0_3_0 => "0.3.0",
+        RELEASE_0_2_0 => "0.2.0",
+        _ => "0.1.0",
+    };
     ensure!(refusal.stderr.contains(expected), "the refusal lacks {expected:?}: {}", refusal.describe());
     let plan = stage.expect(0, &["plan"])?.stdout;
     ensure!(plan.contains("The diffs of built-in scripts are hidden"), "the plan shows the scripts:\n{plan}");

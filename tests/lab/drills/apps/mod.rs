@@ -62,6 +62,15 @@ pub const DRILLS: &[Drill] = &[
         run: upgrade::from_0_2_0,
     },
     Drill {
+        name: "apps-from-c5a994d0",
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
+        expected: "an upgrade from 0.3.0 with an application, monitoring and data backups loses no row or request, and the old backups restore",
+        run: upgrade::from_0_3_0,
+    },
+    Drill {
         name: "platform-overhead",
         cases: &[],
         tier: Tier::Soak,

@@ -65,7 +65,7 @@ impl Site {
         } else {
             read(&repository_root().join(self.file))?
         };
-        if self.file.starts_with("inventories/") {
+        if self.file.trim_start_matches("c5a994d0:").starts_with("inventories/") {
             text = super::example::reduce(&text).replace("registry.example.org", private_registry::HOST);
         }
         for (index, (name, node)) in self.node_names.iter().zip(NODES).enumerate() {

@@ -1,10 +1,11 @@
-//! The upgrade of a cluster that release 0.2.0 built with applications, monitoring and a lock file.
+//! The upgrade of a cluster that an earlier release built with applications, monitoring and a lock file.
 
 use super::site::{self, Site, apply};
 use super::{TWO_SERVERS, deploy_tools, edge, faults, operations, releases};
 use crate::bucket::S3Server;
 use crate::command::{Result, ensure};
-use crate::drills::releases::{RELEASE_0_2_0, with_release};
+use crate::drills::releases::{RELEASE_0_2_0, RELEASE_0_3_0, with_release};
+use crate::inserter::{Inserter, unix_time};
 use crate::operator_dir::read;
 use crate::private_registry::HOST;
 use crate::stage::Stage;
@@ -48,13 +49,13 @@ impl Unchanged {
     }
 }
 
-fn install(stage: &mut Stage) -> Result<S3Server> {
-    SITE.prepare_with_edge(stage)?;
+fn install(stage: &mut Stage, example: &Site) -> Result<S3Server> {
+    example.prepare_with_edge(stage)?;
     let bucket = operations::prepare(stage)?;
     site::supply_traefik(stage)?;
     deploy_tools::use_coolify_stand_in(stage)?;
     apply(stage)?;
-    SITE.wait_for_page(stage, &SITE.database_page("write"), "row ")?;
+    example.wait_for_page(stage, &example.database_page("write"), "row ")?;
     operations::wait_for_series(stage, "min(up) == 1")?;
     faults::wait_until_healthy(stage)?;
     stage.expect_converged()?;
@@ -62,7 +63,7 @@ fn install(stage: &mut Stage) -> Result<S3Server> {
 }
 
 pub(super) fn from_0_2_0(stage: &mut Stage) -> Result<String> {
-    let _bucket = with_release(stage, RELEASE_0_2_0, install)?;
+    let _bucket = with_release(stage, RELEASE_0_2_0, |stage| install(stage, &SITE))?;
     let (before, secrets) = (Unchanged::observe(stage)?, stage.secrets()?);
 
     // The new release operates the cluster before its first apply, and mistakes none of its changes for drift.
@@ -94,4 +95,40 @@ pub(super) fn from_0_2_0(stage: &mut Stage) -> Result<String> {
         "0 of {requests} requests failed in the upgrade, {} in Traefik's restart, and 0 of {released} in the next release",
         closed.len()
     ))
+}
+
+pub(super) fn from_0_3_0(stage: &mut Stage) -> Result<String> {
+    const MARKER: &str = "/data/coolify/marker";
+    let example = &Site { file: "c5a994d0:inventories/two-servers.toml", ..TWO_SERVERS };
+    let _bucket = with_release(stage, RELEASE_0_3_0, |stage| {
+        let bucket = install(stage, example)?;
+        operations::check(stage, example.database)?;
+        stage.lab.sh("node1", &format!("echo old >{MARKER}"))?;
+        stage.expect(0, &["data", "backup"])?;
+        Ok(bucket)
+    })?;
+    let (before, time) = (Unchanged::observe(stage)?, jiff::Timestamp::now().to_string());
+    stage.expect(0, &["status"])?;
+    stage.expect(3, &["drift-check"])?;
+    let (inserter, began) = (Inserter::start(stage)?, unix_time());
+    let requests = example.without_failures(stage, |stage| apply(stage).map(drop))?;
+    let (rows, after) = (inserter.finish()?, Unchanged::observe(stage)?);
+    ensure!(rows.lost(began).0 == 0, "{} acknowledged rows are lost", rows.lost(began).0);
+    ensure!(after == before, "before the upgrade: {before:?}\nafter it: {after:?}");
+    faults::wait_until_healthy(stage)?;
+    stage.expect_converged()?;
+    operations::check(stage, example.database)?;
+
+    stage.lab.sh("node1", &format!("echo new >{MARKER}"))?;
+    example.wait_for_page(stage, &example.database_page("write"), "row ")?;
+    let inventory: toml::Value = toml::from_str(&after.files[0]).map_err(|error| error.to_string())?;
+    let name = inventory["cluster"]["name"].as_str().unwrap_or_default();
+    stage.expect(0, &["data", "test"])?;
+    stage.expect(0, &["data", "restore", "compose-coolify", "--confirm", name])?;
+    stage.lab.sh("node1", &format!("grep -x old {MARKER}"))?;
+    stage.expect(0, &["restore", &time, "--confirm", name])?;
+    faults::wait_until_healthy(stage)?;
+    let restored = example.count_events(stage, "kind = 'request'")?;
+    ensure!(restored == before.requests, "{restored} rows after the restore, instead of {}", before.requests);
+    Ok(format!("{} rows kept, 0 of {requests} requests failed; the old backups restored", rows.acked()))
 }

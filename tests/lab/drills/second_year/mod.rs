@@ -59,10 +59,14 @@ pub const DRILLS: &[Drill] = &[
     },
     Drill {
         start_state: StartState::Fresh,
-        ..drill("upgrade-from-c5a994d0", "one apply, no restart, no move of the VIP, no lost row", |stage| {
-            with_release(stage, "c5a994d0", install_pooled)?;
-            run(stage, "upgrade_hacluster old_time_zone_names changed_replication_password")
-        })
+        ..drill(
+            "upgrade-without-restart",
+            "one apply, no restart, no move of the VIP, no lost row",
+            |stage| {
+                with_release(stage, "c5a994d0", install_pooled)?;
+                run(stage, "upgrade_hacluster old_time_zone_names changed_replication_password")
+            },
+        )
     },
 ];
 

@@ -54,21 +54,21 @@ fn short_year(stage: &mut Stage) -> Result<String> {
     }
 }
 
-/// Performs 15 steps, among them every kind.
+/// Performs 40 steps, among them every kind.
 fn whole_year(stage: &mut Stage, default_seed: u64) -> Result<String> {
     let counts = [
-        (Kind::ToggleFeature, 2),
-        (Kind::Switchover, 2),
-        (Kind::Release, 1),
-        (Kind::Rotate, 2),
-        (Kind::Kill, 1),
-        (Kind::Boot, 1),
-        (Kind::Interrupt, 1),
-        (Kind::Patch, 1),
-        (Kind::Replace, 1),
-        (Kind::Restore, 1),
-        (Kind::StopRepository, 1),
-        (Kind::RepairRepository, 1),
+        (Kind::ToggleFeature, 8),
+        (Kind::Switchover, 5),
+        (Kind::Release, 4),
+        (Kind::Rotate, 5),
+        (Kind::Kill, 3),
+        (Kind::Boot, 3),
+        (Kind::Interrupt, 2),
+        (Kind::Patch, 2),
+        (Kind::Replace, 2),
+        (Kind::Restore, 2),
+        (Kind::StopRepository, 2),
+        (Kind::RepairRepository, 2),
     ];
     let kinds: Vec<Kind> = counts.into_iter().flat_map(|(kind, count)| vec![kind; count]).collect();
     run(stage, chosen_seed().unwrap_or(default_seed), &kinds, None)
