@@ -144,7 +144,7 @@ fn is_pending_addition(
 
 /// Returns the command that names the stopped services of a Compose project.
 fn stopped_parts_query(component: &str, unit: &Unit) -> Option<String> {
-    unit.live.first().filter(|_| component == "compose").map(|live| live.command.to_string())
+    unit.live.first().filter(|_| component == "compose").map(|live| live.command.clone())
 }
 
 fn stopped_parts(component: &str, unit: &Unit, facts: &Facts) -> Option<(Health, String)> {

@@ -255,13 +255,8 @@ fn model(
     };
 
     let secrets: Vec<usize> = literal_secret_lines(source, &problems);
-    let invalid_spans: Vec<Range<usize>> = reader
-        .problems
-        .iter()
-        .chain(&problems)
-        .map(|problem| problem.location().span)
-        .chain(reader.incomplete)
-        .collect();
+    let reported = reader.problems.iter().chain(&problems).map(|problem| problem.location().span);
+    let invalid_spans: Vec<Range<usize>> = reported.chain(reader.incomplete).collect();
     let visible =
         |problem: &Problem| !syntax.hides(start(problem)) && !secrets.contains(&line(source, start(problem)));
     let syntax_ok = syntax.problems.is_empty();

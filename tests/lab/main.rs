@@ -136,10 +136,8 @@ fn main() {
     if !problems.is_empty() {
         exit_with_error(&format!("the fault matrix is inconsistent:\n{}", problems.join("\n")));
     }
-    failure::self_test()
-        .and_then(|()| plan::self_test(&all))
-        .and_then(|()| queue::self_test(&all))
-        .unwrap_or_else(|error| exit_with_error(&error));
+    let tested = failure::self_test().and(plan::self_test(&all)).and(queue::self_test(&all));
+    tested.unwrap_or_else(|error| exit_with_error(&error));
     // A run with a time limit rewrites the pages.
     if names.is_empty() && request.minutes.is_none() || names == [pages::TEST_NAME] {
         pages::check(&all).unwrap_or_else(|error| exit_with_error(&error));

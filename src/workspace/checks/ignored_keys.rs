@@ -17,7 +17,7 @@ fn rules() -> impl Iterator<Item = [&'static str; 4]> {
     RULES
         .lines()
         .filter(|line| !line.starts_with('#'))
-        .filter_map(|line| Vec::from_iter(line.split_whitespace()).try_into().ok())
+        .filter_map(|line| line.split_whitespace().collect::<Vec<_>>().try_into().ok())
 }
 
 pub(super) fn errors(workspace: &Workspace) -> Vec<Problem> {

@@ -214,7 +214,9 @@ class Edge(EveryProxy):
         sent = ANN | dict.fromkeys(names, "10.9.9.9") | {"X-Forwarded-For": "203.0.113.9"}
 
         def addresses(headers):
-            return [(name, value) for name, value in headers if re.fullmatch("x.real.ip|x.forwarded.for|forwarded", name)]
+            return [
+                (name, value) for name, value in headers if re.fullmatch("x.real.ip|x.forwarded.for|forwarded", name)
+            ]
 
         for source, expected in [("127.0.0.2", "127.0.0.2"), (TRUSTED_PROXY, f"203.0.113.9, {TRUSTED_PROXY}")]:
             for host in ["wiki", "admin", "a"]:

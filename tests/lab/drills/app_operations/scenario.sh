@@ -81,7 +81,7 @@ rotation() {
     hacluster secrets rotate postgres-web
     new=$(hacluster secrets get postgres-web)
     cp new/ledger/server.py good.py
-    echo 'raise SystemExit("Error: Cannot find module left-pad" + "\n    at load (loader.js:1)\ndetail" * 30)' >new/ledger/server.py
+    printf '%s\n' 'raise SystemExit("Error: Cannot find module left-pad" + "\n    at load (loader.js:1)\ndetail" * 30)' >new/ledger/server.py
     echo 'create table tags ();' >new/web/migrations/2.sql
     plan
     has plan.log 'web gets its new password as web_rotation'
