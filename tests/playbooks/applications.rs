@@ -339,6 +339,6 @@ fn values_of_earlier_releases_are_accepted_and_near_misses_are_not() {
     assert!(
         codes(DOCKER, "database = 'web'\nenv.A = 'jdbc:${hacluster.DATABASE_URL}'").contains(&"HAC-W464")
     );
-    assert!(codes(DOCKER, "env.'#A' = 'x'").contains(&"HAC-W098"));
-    assert!(codes(KUBERNETES, "quota.pods = '3'").contains(&"HAC-W098"));
+    assert!(codes(DOCKER, "env.'#A' = 'x'").contains(&"HAC-W470"));
+    assert!(codes(KUBERNETES, "quota.pods = '3'").contains(&"HAC-W469"));
 }
