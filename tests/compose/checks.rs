@@ -127,6 +127,20 @@ fn mistakes_are_reported_at_their_line() {
 }
 
 #[test]
+fn misspelled_keys_and_undeclared_names_get_a_warning() {
+    let cluster = cluster(MAIN, "");
+    let uses = "    networks: [default, front]\n    secrets: [{source: key}]\n    configs: [site]\n    x-note: a\n  \
+        db:\n    image: db:1\n    networks:\n      back:\n";
+    write(&cluster, MAIN, service(&format!("{uses}    volume: [data:/a]")));
+    assert_eq!(locations(&cluster), [4, 5, 6, 11, 12].map(|line| format!("W440 wiki/compose.yaml:{line}")));
+    assert!(report(&cluster).contains("did you mean `volumes`?"));
+    let declared =
+        "networks: {front: , back: }\nsecrets: {key: {environment: A}}\nconfigs: {site: {content: a}}";
+    write(&cluster, MAIN, service(&format!("{uses}{declared}")));
+    assert_eq!(report(&cluster), "");
+}
+
+#[test]
 fn files_are_read_as_editors_save_them() {
     let text = service("    # Müller\n    ports: ['5432:1']");
     let utf16: Vec<u8> = [0xfeff].into_iter().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();

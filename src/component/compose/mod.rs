@@ -10,6 +10,7 @@
 mod directory;
 mod dotenv;
 mod interpolation;
+mod keys;
 mod local;
 mod mounts;
 mod ports;

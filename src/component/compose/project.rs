@@ -1,22 +1,22 @@
 //! A Compose project after interpolation, with its override files, `extends` and `include` merged.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use super::directory::{ProjectDirectory, read_source};
 use super::dotenv;
-use super::interpolation::{Interpolation, Variables};
+use super::interpolation::{Interpolation, SECRET, Variables};
+use super::keys::check_top_level_key;
 use super::problems::{invalid, warning};
-use super::service::{MountSource, Reference, Service};
+use super::service::{MountSource, Name, Reference, Service};
 use crate::base::problem::Problem;
 use crate::base::span::{Source, SourceLocation};
-use crate::inventory::nearest;
 use crate::playbook::yaml::{self, Merge, Node};
 
-const TOP_LEVEL_KEYS: [&str; 9] =
-    ["services", "volumes", "networks", "configs", "secrets", "include", "name", "version", "models"];
+/// The top-level keys whose entries a service refers to by name, under the same key.
+const NAMED_OBJECTS: [&str; 3] = ["networks", "configs", "secrets"];
 /// The limit on chains of `extends` and `include`, which stops a cycle.
 const MAX_DEPTH: usize = 16;
 const MAX_FILES: usize = 500;
@@ -71,6 +71,8 @@ pub(super) struct Loader<'a> {
     definitions: BTreeMap<String, SourceLocation>,
     /// The files of the top-level `configs` and `secrets`, by that key and their names.
     objects: BTreeMap<(&'static str, String), Reference>,
+    /// The key and name of each of the [`NAMED_OBJECTS`].
+    declared: BTreeSet<(String, String)>,
     unset: BTreeMap<String, SourceLocation>,
     /// Whether a file could not be read, so that services and volumes may be missing.
     is_incomplete: bool,
@@ -83,6 +85,7 @@ impl<'a> Loader<'a> {
             project: Project::default(),
             definitions: BTreeMap::new(),
             objects: BTreeMap::new(),
+            declared: BTreeSet::from([("networks".to_owned(), "default".to_owned())]),
             unset: BTreeMap::new(),
             is_incomplete: false,
         }
@@ -133,6 +136,7 @@ impl<'a> Loader<'a> {
         }
         self.select_profiles(variables.get("COMPOSE_PROFILES").map_or("", String::as_str));
         self.check_definitions();
+        self.warn_about_undeclared_names();
         self.interpolate_env_files(variables);
         self.warn_about_unset_variables();
         self.project
@@ -174,13 +178,16 @@ impl<'a> Loader<'a> {
                 self.include(entry, scope);
             }
             for (key, at, node) in document.entries() {
+                if NAMED_OBJECTS.contains(&key) {
+                    self.declared
+                        .extend(node.entries().iter().map(|entry| (key.to_owned(), entry.0.to_owned())));
+                }
                 match key {
                     "services" => self.merge_services(at, node, scope),
                     "volumes" => self.merge_volumes(node),
                     "configs" => self.merge_objects("configs", node, scope),
                     "secrets" => self.merge_objects("secrets", node, scope),
-                    _ if key.starts_with("x-") || TOP_LEVEL_KEYS.contains(&key) => {}
-                    _ => self.project.problems.push(unknown_key(key, at)),
+                    _ => self.project.problems.extend(check_top_level_key(key, at)),
                 }
             }
         }
@@ -282,14 +289,17 @@ impl<'a> Loader<'a> {
     /// Drops the services of inactive profiles, and collects the files of the others.
     fn select_profiles(&mut self, active: &str) {
         let is_active =
-            |profile: &String| active.split(',').map(str::trim).any(|one| one == "*" || one == profile);
+            |(profile, _): &Name| active.split(',').map(str::trim).any(|one| one == "*" || one == profile);
         let Project { services, files, .. } = &mut self.project;
         services.retain(|_, service| {
             service.names("profiles").is_empty() || service.names("profiles").iter().any(is_active)
         });
         for service in services.values() {
             files.extend(service.files.values().flatten().cloned());
-            let used = self.objects.iter().filter(|((key, name), _)| service.names(key).contains(name));
+            let used = self
+                .objects
+                .iter()
+                .filter(|((key, name), _)| service.names(key).iter().any(|(used, _)| used == name));
             files.extend(used.map(|(_, file)| file.clone()));
         }
     }
@@ -311,6 +321,22 @@ impl<'a> Loader<'a> {
                         "add it to the top-level `volumes`, or write ./{volume} for a directory"
                     )));
                 }
+            }
+        }
+    }
+
+    fn warn_about_undeclared_names(&mut self) {
+        for service in self.project.services.values().filter(|_| !self.is_incomplete) {
+            for key in NAMED_OBJECTS {
+                let is_missing = |(name, _): &&Name| {
+                    !name.contains(SECRET) && !self.declared.contains(&(key.to_owned(), name.clone()))
+                };
+                self.project.problems.extend(service.names(key).iter().filter(is_missing).map(
+                    |(name, at)| {
+                        warning(at, "HAC-W440", format!("{name:?} is not declared in the top-level `{key}`"))
+                            .help("declare it there, or correct the name")
+                    },
+                ));
             }
         }
     }
@@ -344,13 +370,4 @@ impl<'a> Loader<'a> {
             .problems
             .push(problem.help("set them in `env` or `secrets` of [[compose]]; for a literal $, write $$"));
     }
-}
-
-/// Returns only a warning, because a later version of Compose may know the key.
-fn unknown_key(key: &str, at: &SourceLocation) -> Problem {
-    let help = match nearest(key, TOP_LEVEL_KEYS.into_iter()) {
-        Some(near) => format!("did you mean `{near}`?"),
-        None => "correct the indentation, or start the name with x-".to_owned(),
-    };
-    warning(at, "HAC-W440", format!("{key:?} is not a top-level key of Compose")).help(help)
 }

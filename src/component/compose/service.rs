@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::{Component, Path, PathBuf};
 
 use super::interpolation::SECRET;
+use super::keys::check_service_key;
 use super::problems::invalid;
 use crate::base::problem::Problem;
 use crate::base::span::SourceLocation;
@@ -88,6 +89,9 @@ impl Build {
     }
 }
 
+/// The name of a profile, network, config or secret, and the location of its use.
+pub(super) type Name = (String, SourceLocation);
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct Service {
     pub(super) has_image: bool,
@@ -98,12 +102,12 @@ pub(super) struct Service {
     pub(super) mounts: BTreeMap<String, Mount>,
     /// The files that Compose reads, by the key that names them.
     pub(super) files: BTreeMap<String, Vec<Reference>>,
-    /// The names in `profiles`, `configs` and `secrets`.
-    names: BTreeMap<String, Vec<String>>,
+    /// The names in `profiles`, `networks`, `configs` and `secrets`.
+    names: BTreeMap<String, Vec<Name>>,
 }
 
 impl Service {
-    pub(super) fn names(&self, key: &str) -> &[String] {
+    pub(super) fn names(&self, key: &str) -> &[Name] {
         self.names.get(key).map_or(&[], Vec::as_slice)
     }
 
@@ -111,6 +115,7 @@ impl Service {
     pub(super) fn merge(&mut self, definition: &Node, directory: &Path) -> Vec<Problem> {
         let mut problems = Vec::new();
         for (key, at, node) in definition.entries() {
+            problems.extend(check_service_key(key, at));
             if node.merge != Merge::Extend {
                 self.clear(key);
             }
@@ -151,13 +156,25 @@ impl Service {
             "env_file" | "label_file" | "security_opt" => {
                 self.files.entry(key.to_owned()).or_default().extend(read_file(key, item, directory));
             }
-            "profiles" | "configs" | "secrets" => {
-                let name = item.text_of("source").or(item.text());
-                self.names.entry(key.to_owned()).or_default().extend(name.map(str::to_owned));
+            "networks" if item.is_map() => {
+                let networks = self.names.entry(key.to_owned()).or_default();
+                for (name, at, node) in item.entries() {
+                    networks.retain(|(earlier, _)| earlier != name);
+                    networks.extend((node.merge != Merge::Reset).then(|| (name.to_owned(), at.clone())));
+                }
             }
+            "profiles" | "networks" | "configs" | "secrets" => self.add_name(key, item),
             _ => {}
         }
         Ok(())
+    }
+
+    fn add_name(&mut self, key: &str, item: &Node) {
+        let name = item.text_of("source").or(item.text());
+        self.names
+            .entry(key.to_owned())
+            .or_default()
+            .extend(name.map(|name| (name.to_owned(), item.at.clone())));
     }
 
     fn merge_build(&mut self, node: &Node, directory: &Path) {
@@ -172,8 +189,7 @@ impl Service {
             build.dockerfile = node.text_of("dockerfile").map(str::to_owned);
         }
         for secret in node.get("secrets").into_iter().flat_map(Node::items) {
-            let name = secret.text_of("source").or(secret.text());
-            self.names.entry("secrets".to_owned()).or_default().extend(name.map(str::to_owned));
+            self.add_name("secrets", secret);
         }
     }
 }
