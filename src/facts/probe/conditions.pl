@@ -42,7 +42,7 @@ sub check_server {
     my ($address, $port, $limit, $request) = @_;
     local @SIG{qw(ALRM PIPE)} = (sub { die }, 'IGNORE');
     my $status = eval {
-        alarm $limit;
+        alarm extended($limit);
         # AF_INET is 2, and SOCK_STREAM is 1.
         socket my $server, 2, 1, 0 or return 7;
         connect $server, pack 'S n C4 x8', 2, $port, split /\./, $address or return 7;

@@ -16,7 +16,7 @@ const JOB_LIBRARY: &str =
 const SANDBOX: &str = include_str!("confine.pl");
 
 /// Returns the probe as a Perl program. The section markers contain `nonce`, so that no output from the host can be
-/// mistaken for a marker. Each section has `seconds` to finish.
+/// mistaken for a marker. A usual section has `seconds` to finish, and the other time limits grow in proportion.
 pub fn probe_program(needs: &Needs, nonce: &str, seconds: u64) -> String {
     let (settings, basic_facts) = (host::settings(needs, nonce, seconds), host::PROGRAM);
     let sections = single_sections(needs) + &list_sections(needs);
@@ -26,7 +26,8 @@ pub fn probe_program(needs: &Needs, nonce: &str, seconds: u64) -> String {
     let sandbox = if needs.confined.is_empty() { "" } else { SANDBOX };
     // The basic facts are printed first, so that truncated output cannot hide the pending restarts.
     format!(
-        "{settings}{JOB_LIBRARY}{sandbox}my $results = start_sections(\n{sections});\n\
+        "{settings}sub extended {{ int $_[0] * $seconds / {SECTION_SECONDS} }}\n\
+         {JOB_LIBRARY}{sandbox}my $results = start_sections(\n{sections});\n\
          {basic_facts}alarm 0;\nprint <$results>;\nclose $results;\n"
     )
 }
@@ -40,8 +41,7 @@ pub fn probe_body(needs: &Needs, nonce: &str) -> String {
 }
 
 fn job(seconds: u32, task: &Task) -> String {
-    let seconds = if seconds == SECTION_SECONDS { "$seconds".to_owned() } else { seconds.to_string() };
-    format!("    {{seconds => {seconds}, work => sub {{ {task} }}}},\n")
+    format!("    {{seconds => extended({seconds}), work => sub {{ {task} }}}},\n")
 }
 
 /// Returns the sections that have one job each.
@@ -105,6 +105,33 @@ mod tests {
             facts.query_outputs.into_values().next(),
             Some(Fact::Present("it's fed by hand\n0\n".to_owned()))
         );
+    }
+
+    #[test]
+    fn a_longer_probe_waits_longer_for_a_slow_server() {
+        use std::io::{Read as _, Write as _};
+        let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = server.local_addr().unwrap().port();
+        std::thread::spawn(move || {
+            for mut client in server.incoming().take(4).flatten() {
+                std::thread::spawn(move || {
+                    let _ = client.read(&mut [0; 1024]);
+                    std::thread::sleep(std::time::Duration::from_secs(3));
+                    let _ = client.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+                });
+            }
+        });
+        let (mut needs, url) = (Needs::default(), format!("http://127.0.0.1:{port}/"));
+        needs.add_check(&format!("curl -qs --noproxy '*' -m 1 {url}").into());
+        needs.add_check(&serde_json::from_value(serde_json::json!({ "http": url, "timeout": "1" })).unwrap());
+        let statuses = |seconds| {
+            let program = probe_program(&needs, "n0nce", seconds);
+            let perl = std::process::Command::new("perl").args(["-e", &program]).output().unwrap();
+            let facts = parse_facts(&String::from_utf8_lossy(&perl.stdout), &needs, "n0nce").unwrap();
+            Vec::from_iter(facts.checks.into_values())
+        };
+        assert_eq!(statuses(10), [Fact::Present(28), Fact::Present(28)]);
+        assert_eq!(statuses(600), [Fact::Present(0), Fact::Present(0)]);
     }
 
     /// Writes the probe to a file so that, as on a host, it does not appear in the shell's

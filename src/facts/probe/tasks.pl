@@ -1,7 +1,8 @@
 # The work of the probe's jobs. Each function runs in a job's own process, and returns an exit status.
 
-# The shell handles a name that is not a program, such as a built-in.
+# The shell handles a name that is not a program, such as a built-in. The time limits of curl grow with the probe's.
 sub execute {
+    @_ = map { $_ && $_[$_ - 1] eq '-m' ? $_[$_] =~ s/^\d+$/extended($&)/er : $_[$_] } 0 .. $#_ if $_[0] eq 'curl';
     system { $_[0] } @_;
     system 'sh', '-c', '"$@"', 'sh', @_ if $? == -1;
     return $? == -1 ? 126 : exit_status();
