@@ -128,7 +128,7 @@ mod tests {
             let program = probe_program(&needs, "n0nce", seconds);
             let perl = std::process::Command::new("perl").args(["-e", &program]).output().unwrap();
             let facts = parse_facts(&String::from_utf8_lossy(&perl.stdout), &needs, "n0nce").unwrap();
-            Vec::from_iter(facts.checks.into_values())
+            facts.checks.into_values().collect::<Vec<_>>()
         };
         assert_eq!(statuses(10), [Fact::Present(28), Fact::Present(28)]);
         assert_eq!(statuses(600), [Fact::Present(0), Fact::Present(0)]);
