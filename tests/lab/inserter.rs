@@ -14,6 +14,12 @@ use crate::stage::Stage;
 /// The maximum number of inserts in one run: 30 minutes at ten inserts per second.
 const MAX_INSERTS: u64 = 18_000;
 
+/// Creates a role whose password is its name, hashed with one SCRAM iteration. With the default of 4096, ten logins a
+/// second would take a third of a core from the cluster.
+const CREATE_WRITER: &str = "do $role$ begin create role drill_writer login in role pg_read_all_data, pg_write_all_data
+    password 'SCRAM-SHA-256$1:bGFi$4whtuyvlKwv/WkgDZmdBwK0a0++Q16szOpL+CIwoA0Y=:RHDVNcxY3OnBU3VJE2EGXjkLYFXQ3LT5Sbq3Kojb6Z4=';
+    exception when duplicate_object then null; end $role$";
+
 /// The statement that an inserter repeats, and the SQL that creates the tables for it.
 #[derive(Debug, Clone, Copy)]
 pub struct Workload {
@@ -24,6 +30,8 @@ pub struct Workload {
     /// The timeout of one insert in seconds. An insert that is acknowledged later counts as failed.
     timeout_seconds: u32,
     reuses_connections: bool,
+    /// Whether the inserts come from the role of `CREATE_WRITER`, instead of the client that creates the tables.
+    has_own_role: bool,
 }
 
 const PLAIN_INSERTS: Workload = Workload {
@@ -32,6 +40,7 @@ const PLAIN_INSERTS: Workload = Workload {
     violations_query: "select 0",
     timeout_seconds: 3,
     reuses_connections: false,
+    has_own_role: false,
 };
 
 /// The number of lists in the `history` table of the bank workload.
@@ -97,14 +106,14 @@ pub struct WriteLog {
 }
 
 impl Inserter {
-    /// Starts inserting as the superuser and waits for the first acknowledgements.
+    /// Starts inserting through the VIP and waits for the first acknowledgements.
     pub fn start(stage: &Stage) -> Result<Self> {
-        Self::start_as(stage, stage.sql()?)
+        Self::start_workload(stage, stage.sql()?, Workload { has_own_role: true, ..PLAIN_INSERTS })
     }
 
-    /// Starts the `BANK` workload as the superuser and waits for the first acknowledgements.
+    /// Starts the `BANK` workload and waits for the first acknowledgements.
     pub fn start_bank(stage: &Stage) -> Result<Self> {
-        Self::start_workload(stage, stage.sql()?, BANK)
+        Self::start_workload(stage, stage.sql()?, Workload { has_own_role: true, ..BANK })
     }
 
     /// Starts inserting with the given client and waits for the first acknowledgements.
@@ -152,8 +161,12 @@ impl Inserter {
             acks_file.display()
         );
         let call = stage.lab.in_network(seconds(MAX_INSERTS / 10 + 20), &["bash", "-c", &command]);
-        let call =
-            call.env("TARGET", sql.connection_string("verify-full")).env("PGPASSFILE", &sql.pgpass_file);
+        let mut target = sql.connection_string("verify-full");
+        if workload.has_own_role {
+            sql.run(CREATE_WRITER)?;
+            target += " user=drill_writer password=drill_writer";
+        }
+        let call = call.env("TARGET", target).env("PGPASSFILE", &sql.pgpass_file);
         let call =
             call.env("STATEMENT", workload.statement).env("PATIENCE", workload.timeout_seconds.to_string());
         let call = call.env("REUSE_CONNECTIONS", workload.reuses_connections.to_string());
