@@ -18,7 +18,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Synchronous,
     modifies_hosts: true,
-    expected: "a 16 s lock is waited for; a permanent one times out and its PID is named",
+    expected: "a 30 s lock is waited for; a permanent one times out and its PID is named",
     run: |stage| stage.as_second_operator(apply_waits_for_apt_lock),
 }];
 
@@ -53,7 +53,8 @@ fn apply_waits_for_apt_lock(stage: &mut Stage) -> Result<String> {
     let apply = ["apply", "--auto-approve"];
     let inode = stage.lab.sh(HOST, &format!("stat -c %i {LOCK}"))?;
     require_package(stage, "rsync")?;
-    let (holder, held_by) = hold_apt_lock(stage, 16)?;
+    // The lock must outlast the plan and the first progress line.
+    let (holder, held_by) = hold_apt_lock(stage, 30)?;
     let waited = stage.expect(0, &apply)?;
     holder.wait()?;
     let took = waited.took.as_secs_f64();
@@ -87,7 +88,7 @@ fn apply_waits_for_apt_lock(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &apply)?;
     stage.expect_converged()?;
     Ok(format!(
-        "16 s: done in {took:.0} s; for ever: given up after 6 s ({:.0} s), {held_by}",
+        "30 s: done in {took:.0} s; for ever: given up after 6 s ({:.0} s), {held_by}",
         refused.took.as_secs_f64()
     ))
 }
