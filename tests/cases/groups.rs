@@ -22,7 +22,7 @@ use super::{Case, NOW, toml_string};
 /// A Patroni member is `leader`, `streaming`, `lagging` (not streaming), `starting`, `silent` (has
 /// data but does not respond), `stranger` (leads another database), `empty` or `unread`. Two more
 /// states model Patroni 3.0.2: `master` is a leader that lists its streaming replicas, and `told`
-/// is a replica in that list.
+/// is a replica in that list. A `disconnected` replica of a later Patroni is in that list too.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct GroupCaseInput {
@@ -94,7 +94,7 @@ impl GroupCaseInput {
                 "leader" | "stranger" | "master" => ("leader", "running"),
                 "streaming" if self.synchronous.contains(host) => ("sync_standby", "streaming"),
                 "streaming" => ("replica", "streaming"),
-                "lagging" | "told" => ("replica", "running"),
+                "lagging" | "told" | "disconnected" => ("replica", "running"),
                 "starting" => ("replica", "starting"),
                 "silent" => ("replica", "unknown"),
                 _ => return None,
@@ -118,13 +118,12 @@ impl GroupCaseInput {
                 Some(own)
             }
             "leader" => Some(own("primary", "running")),
-            "lagging" => Some(own("replica", "running")),
+            "lagging" | "disconnected" => Some(own("replica", "running")),
             "told" => Some(json!({ "role": "replica", "state": "running", "timeline": 2 })),
             "master" => {
-                let replicas = self
-                    .hosts
-                    .iter()
-                    .filter(|(_, states)| states.get("patroni").is_some_and(|w| w == "told"));
+                let replicas = self.hosts.iter().filter(|(_, states)| {
+                    states.get("patroni").is_some_and(|w| w == "told" || w == "disconnected")
+                });
                 let row = |(host, _): (&String, _)| json!({ "application_name": self.member_name(host), "state": "streaming" });
                 let mut own = own("master", "running");
                 own["replication"] = replicas.map(row).collect();

@@ -109,13 +109,16 @@ impl PatroniView {
         if let Some(state) = status.get("replication_state") {
             return state == "streaming";
         }
-        let name = status.get("patroni").and_then(|patroni| patroni.get("name")?.as_str()).unwrap_or(host);
+        // Later versions omit the state if there is no WAL receiver. The primary may still list a dead connection.
+        if status["patroni"]["name"].is_string() {
+            return false;
+        }
         let is_sender = |leader: &&Value| is_leader(leader);
         let rows =
             self.statuses.values().find(is_sender).and_then(|leader| leader.get("replication")?.as_array());
         let mut rows = rows.into_iter().flatten();
         rows.any(|row| {
-            string_field(row, "application_name") == name && string_field(row, "state") == "streaming"
+            string_field(row, "application_name") == host && string_field(row, "state") == "streaming"
         })
     }
 
