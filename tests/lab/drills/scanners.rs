@@ -59,7 +59,7 @@ pub fn passes_ssh_audit(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
 
 /// For each service: Debian's packaged unit, hacluster's unit, and the highest acceptable exposure
 /// score from `systemd-analyze security`.
-const UNITS: [(&str, &str, f64); 10] = [
+const UNITS: [(&str, &str, f64); 12] = [
     ("etcd", "etcd-patroni@.service", 5.0),
     ("etcd", "etcd-leader.service", 5.0),
     ("patroni", "patroni.service", 7.0),
@@ -69,6 +69,8 @@ const UNITS: [(&str, &str, f64); 10] = [
     ("keepalived", "keepalived.service", 7.0),
     ("chrony", "chrony.service", 7.0),
     ("nftables", "hacluster-firewall.service", 7.0),
+    ("nftables", "hacluster-hosts.service", 5.0),
+    ("nftables", "hacluster-hosts-save.service", 5.0),
     ("postgresql@", "timescaledb.service", 7.0),
 ];
 
