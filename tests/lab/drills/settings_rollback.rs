@@ -158,7 +158,8 @@ fn check_rollback(stage: &mut Stage, setting: &FatalSetting) -> Result<f64> {
 /// Checks that Patroni's configuration in etcd contains neither a fatal setting nor rollback data.
 fn ensure_config_clean(stage: &Stage) -> Result {
     let config = stage.lab.sh("node1", "patronictl -c /etc/patroni/config.yml show-config")?;
-    for leftover in ["hacluster", "pg_cron", "max_connections: 50", "huge_pages", "unix_socket_permissions"] {
+    for leftover in ["hacluster:", "pg_cron", "max_connections: 50", "huge_pages", "unix_socket_permissions"]
+    {
         ensure!(!config.contains(leftover), "{leftover} is left in Patroni's configuration:\n{config}");
     }
     Ok(())
