@@ -1,10 +1,12 @@
 //! Drills in which a service gets an invalid configuration file or crashes shortly after it starts.
 
 use std::fs;
-use std::time::Instant;
 
 use super::{APPLY, ensure_contains, fault_drill, run_and_recover, write_playbook};
+use crate::cluster::parse_json;
 use crate::command::{Result, ensure};
+use crate::drills::rolling::newest_journal;
+use crate::inserter::unix_time;
 use crate::lab::{HOSTS, repository_root};
 use crate::operator_dir::read;
 use crate::runner::Drill;
@@ -17,9 +19,12 @@ pub const DRILLS: &[Drill] = &[
         "stopped before the swap; cut anywhere: refused; gap <= 2 s",
         |s| run_and_recover(s, invalid_config_is_never_installed),
     ),
-    fault_drill("service-crash-rolled-back", &["F59"], "a crash within 3 s is rolled back in <= 15 s", |s| {
-        run_and_recover(s, crashing_service_is_rolled_back)
-    }),
+    fault_drill(
+        "service-crash-rolled-back",
+        &["F59"],
+        "a crash within 3 s is rolled back <= 15 s after the plan",
+        |s| run_and_recover(s, crashing_service_is_rolled_back),
+    ),
 ];
 
 const TEMPLATE: &str = "keepalived/keepalived.conf.j2";
@@ -82,9 +87,11 @@ fn crashing_service_is_rolled_back(stage: &mut Stage) -> Result<String> {
     write_service_playbook(stage, "exec sleep infinity")?;
     stage.expect(0, &APPLY)?;
     write_service_playbook(stage, "sleep 2; echo no more of this; exit 3")?;
-    let start = Instant::now();
     let failed = stage.expect(1, &APPLY)?;
-    let took = start.elapsed().as_secs_f64();
+    let ended = unix_time();
+    // The run starts after the plan, whose duration depends on the inventory.
+    let run_started = parse_json(newest_journal(stage)?.lines().next().unwrap_or_default())?;
+    let took = ended - run_started["time"].as_f64().ok_or("the journal has no start time")?;
     ensure_contains(
         &failed,
         &[
