@@ -49,7 +49,7 @@ recovers() {
     sql "select pg_create_restore_point('$point')"
     sql 'drop table letters'
     hacluster restore "$point" --clone --on "$1" >clone.txt
-    copy=$(grep pg_dump clone.txt)
+    copy=$(grep 'DATABASE TABLE' clone.txt)
     copy=${copy//TABLE/letters}
     bash -c "${copy//DATABASE/postgres}" </dev/null
     has_letters "$1"
