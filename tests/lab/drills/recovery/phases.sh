@@ -133,7 +133,8 @@ overwrite() { on "$1" sh -c "printf 12345678 | dd of=$2 bs=1 seek=4000 conv=notr
 metric() {
     local sources
     sources=$(dirname "${BASH_SOURCE[0]}")/../../../../templates/monitoring
-    cp "$sources"/collectors/{backup,metrics}.py "$sources/../python/hacluster_node.py" "$(lab root "$1")/root/"
+    cp "$sources"/collectors/metrics.py "$sources/../python/hacluster_node.py" "$(lab root "$1")/root/"
+    sed -e "/include .backup.info.pl/{r $sources/../backup/info.pl" -e 'd;}' "$sources/collectors/backup.py" >"$(lab root "$1")/root/backup.py"
     on "$1" env STANZAS="{\"$2\": \"$3\"}" python3 -B /root/backup.py | grep '^hacluster_backup_damaged'
 }
 
