@@ -11,7 +11,7 @@ use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::cmd::backup::args::BackupCommand;
 use crate::cmd::runtime::block_on;
 use crate::component::pgbackrest::operations::listing::{self, Listing};
-use crate::component::pgbackrest::{Dumps, FILES, cluster_zone, damage_remedy};
+use crate::component::pgbackrest::{Dumps, cluster_zone, damage_remedy};
 use crate::connection::connect;
 use crate::facts::{Fact, Needs};
 use crate::project::cluster::Cluster;
@@ -98,7 +98,7 @@ fn print_backups(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit,
 fn print_dumps(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, Failure> {
     let mut is_any_empty = false;
     for name in names {
-        let listing = block_on(query_host(ui, workspace, name, FILES))??;
+        let listing = block_on(query_host(ui, workspace, name, &Dumps::query()))??;
         let dumps = Dumps::parse(name, &listing);
         let mut line = json!(dumps);
         line["type"] = "dumps".into();

@@ -33,7 +33,7 @@ pub(crate) use maintenance::{
 };
 pub(crate) use recovery_plan::{RecoveryPlan, RecoveryStop, Unresolvable};
 pub(crate) use status::backups::Backups;
-pub(crate) use status::dumps::{Dumps, LIST_DUMPS_COMMAND as FILES};
+pub(crate) use status::dumps::Dumps;
 pub use target::Target;
 pub use target_time::TargetTime;
 pub(crate) use target_time::{cluster_zone, format_time};

@@ -5,11 +5,11 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::facts::reading::NOT_FOUND_STATUS;
 use crate::report::size::format_bytes;
 use crate::report::table::format_table;
 
-/// The command whose output [`Dumps::parse`] reads.
-pub(crate) const LIST_DUMPS_COMMAND: &str = "/usr/local/sbin/dump-databases list";
+const SCRIPT: &str = "/usr/local/sbin/dump-databases";
 
 /// A summary of the dump files of one database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -29,6 +29,11 @@ pub(crate) struct Dumps {
 }
 
 impl Dumps {
+    /// Returns the query whose output [`Dumps::parse`] reads.
+    pub(crate) fn query() -> String {
+        format!("test -e {SCRIPT} || exit {NOT_FOUND_STATUS}; {SCRIPT} list")
+    }
+
     /// Parses lines of the form `NAME.TIME.age BYTES`.
     pub(crate) fn parse(host: &str, text: &str) -> Self {
         let mut all: BTreeMap<&str, Vec<(&str, u64)>> = BTreeMap::new();

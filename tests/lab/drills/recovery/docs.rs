@@ -15,6 +15,9 @@ const NAME: &[&str] = &["cold"];
 pub fn run(stage: &mut Stage) -> Result<String> {
     let dumps = format!("[dumps]\nhosts = [\"node3\"]\nrecipients = [\"{}\"]", dump_recipient(stage)?);
     stage.workdir.edit("[dumps]\nenabled    = false\nrecipients = []", &dumps)?;
+    let early = stage.expect(1, &["backup", "list"])?;
+    ensure!(early.stderr.contains("node3: the backup tools are not installed yet"), "{}", early.describe());
+    stage.apply()?;
     insert(stage, "A")?;
     Ok(format!("{}; {}", backups(stage)?, restore(stage)?))
 }
