@@ -258,6 +258,7 @@ impl<'a> Apply<'a> {
             journal: Mutex::new(journal),
             batch_count: AtomicU32::default(),
             failed_units: Mutex::default(),
+            verifying: Mutex::default(),
             rolled_back: Mutex::default(),
             requeued: Mutex::default(),
             step_millis: Mutex::default(),

@@ -104,6 +104,33 @@ async fn unverified_change_of_an_earlier_run_is_rolled_back_first() {
     assert!(lab.has_note("patroni: the members are healthy again"));
 }
 
+/// After a power failure, the members reveal the unverified setting only once the run has started them.
+/// The run fails only if the inventory still has that setting.
+#[tokio::test]
+async fn unverified_change_that_appears_during_the_run_is_rolled_back() {
+    let again = ["n2/patroni_restart:restart", "cluster/patroni_config:settings"];
+    for (declared, expected) in [(100, &[][..]), (TOO_MANY_CONNECTIONS, &again[..])] {
+        let members = FakePatroni::start();
+        let lab = patroni_cluster(&members, declared);
+        let unit = lab.path("n2", "units/patroni.service");
+        fs::remove_file(&unit).unwrap();
+        let before = json!({ "postgresql": { "parameters": { "max_connections": "100" } } }).to_string();
+        {
+            let mut state = members.state();
+            state.config["postgresql"]["parameters"]["max_connections"] = json!(TOO_MANY_CONNECTIONS);
+            state.config["hacluster"] = json!({ "before": before });
+            (state.max_connections, state.responds_after) = ([None; 2], Some(unit));
+        }
+        let mut apply = lab.apply().await;
+        apply.auto_approve = true;
+        let (_sender, stops) = unbounded_channel();
+        let summary = apply.run_until(stops).await.unwrap();
+        let failed: Vec<&str> = summary.failed.iter().map(|(id, _)| id.as_str()).collect();
+        assert_eq!(failed, expected, "{summary:?}");
+        assert_eq!(members.state().max_connections, [Some(100); 2]);
+    }
+}
+
 /// A new cluster-wide setting is not rolled back if a member is merely slow to start with it, as after a
 /// power failure.
 #[tokio::test]

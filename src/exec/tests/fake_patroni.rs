@@ -3,6 +3,7 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
@@ -30,6 +31,8 @@ pub(super) struct FakePatroniState {
     pub not_streaming: [bool; 2],
     /// The published lag of the replica, in bytes.
     pub lag: u64,
+    /// A file that must exist before any member responds.
+    pub responds_after: Option<PathBuf>,
     /// All requests other than `GET`, such as `n1 POST /restart`.
     pub requests: Vec<String>,
     urls: [String; 2],
@@ -54,6 +57,7 @@ impl FakePatroni {
             catch_up_polls: 0,
             not_streaming,
             lag: 0,
+            responds_after: None,
             requests: Vec::new(),
             urls,
         };
@@ -75,6 +79,9 @@ impl FakePatroni {
     }
 
     fn serve(&self, at: usize, mut call: TcpStream) {
+        if self.state().responds_after.as_ref().is_some_and(|path| !path.exists()) {
+            return;
+        }
         let mut reader = BufReader::new(call.try_clone().unwrap());
         let (mut line, mut length) = (String::new(), 0);
         reader.read_line(&mut line).unwrap();

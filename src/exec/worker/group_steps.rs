@@ -306,10 +306,14 @@ impl Worker<'_> {
     ) -> Result<Assessment, String> {
         let member = self.planner.resources[index].item.as_deref();
         let seconds = if self.has_unverified_change(group) { VERIFY_SECONDS } else { SAFETY_WAIT_SECONDS };
-        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let mut deadline = Instant::now() + Duration::from_secs(seconds);
         loop {
             let poll_started = Instant::now();
             self.reprobe(host, &[index]).await?;
+            if self.resolve_inherited_change(group).await {
+                deadline += poll_started.elapsed();
+                continue;
+            }
             let assessment = self.reassess(index, host)?;
             let (view, interrupts) = (self.view(), self.interrupts_member(index, &assessment));
             let no_successor = || group.plan_handover(host, member, &view).err().filter(|_| interrupts);

@@ -91,11 +91,26 @@ impl Worker<'_> {
         self.connections.probers().values().map(|prober| extended(prober, seconds)).max().unwrap_or(seconds)
     }
 
+    /// Like `poll_until_healthy`, but waits again after resolving a change of an earlier run that
+    /// keeps members from starting.
+    pub(crate) async fn wait_until_healthy(
+        &self,
+        what: &str,
+        group: GroupId,
+        healthy: impl Fn(&Self) -> bool + Send + Sync,
+    ) -> Result<(), String> {
+        let result = self.poll_until_healthy(what, group, &healthy).await;
+        if result.is_err() && self.resolve_inherited_change(group).await {
+            return self.poll_until_healthy(what, group, &healthy).await;
+        }
+        result
+    }
+
     /// Polls until `healthy` holds for `REQUIRED_HEALTHY_POLLS` polls in a row.
     ///
-    /// Fails on timeout, if a member is in a crash loop, or if the run is stopped. The timeout is
-    /// extended while members make progress in catching up.
-    pub(crate) async fn wait_until_healthy(
+    /// Fails on timeout, if a member is in a crash loop or has an inherited change to resolve, or if the
+    /// run is stopped. The timeout is extended while members make progress in catching up.
+    pub(super) async fn poll_until_healthy(
         &self,
         what: &str,
         group: GroupId,
@@ -130,7 +145,8 @@ impl Worker<'_> {
             let timed_out = progressed_at.elapsed().as_secs() >= seconds;
             crash_loop.refresh(self, group, timed_out).await;
             let state = crash_loop.append_to(group.describe_members(&self.view()));
-            if timed_out || crash_loop.is_unrecoverable() {
+            if timed_out || crash_loop.is_unrecoverable() || (passed == 0 && self.has_inherited_change(group))
+            {
                 let waited = started.elapsed().as_secs();
                 return Err(format!("{what} was not healthy after {waited} s: {state}"));
             }

@@ -49,6 +49,7 @@ use super::upload::upload_file;
 use crate::facts::{Needs, View};
 use crate::plan::ledger::{AppliedCommit, StoreRecord};
 use crate::plan::{Assessment, ObservedState, Planner, Selection};
+use crate::playbook::group::GroupId;
 use crate::playbook::resource::{Change, FieldChange, is_sensitive_field};
 use crate::secrets::Secrets;
 use crate::secrets::redact::redact_value;
@@ -83,6 +84,8 @@ pub(super) struct Worker<'a> {
     /// The units that failed after a change, or whose pending change was rolled back, as pairs of
     /// host and unit.
     pub failed_units: Mutex<BTreeSet<(String, String)>>,
+    /// The groups in which this run has made a cluster-wide change, or has taken over an unverified one.
+    pub verifying: Mutex<BTreeSet<GroupId>>,
     /// The cluster-wide changes that were rolled back because a member was unhealthy with them.
     pub rolled_back: Mutex<BTreeSet<usize>>,
     /// The steps that have been requeued once because they must follow the leader's restart.

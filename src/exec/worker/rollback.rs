@@ -7,7 +7,8 @@
 //! restores them on the hosts where the unit has not been restarted yet, and corrects the run's summary.
 //!
 //! Members may be down before a run because an earlier run left an unverified change, or because they
-//! need a setting from the plan in order to start. Both cases are repaired first.
+//! need a setting from the plan in order to start. Both cases are repaired first. Members that are still
+//! booting do not reveal an unverified change, so the run also resolves one that appears later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -49,12 +50,11 @@ impl Worker<'_> {
     /// reachable host, and all members must be healthy if the change restarts them.
     pub(crate) async fn precheck_change(&self, assessment: &Assessment) -> Result<(), String> {
         let resource = &self.planner.resources[assessment.index];
-        let restarts = assessment
-            .kind
-            .manage()
-            .change_dry_run(&assessment.change)
-            .is_some_and(|dry_run| dry_run.needs_restart);
-        if let Some(group) = resource.group.filter(|_| restarts) {
+        let Some(dry_run) = assessment.kind.manage().change_dry_run(&assessment.change) else {
+            return Ok(());
+        };
+        lock(&self.verifying).extend(resource.group);
+        if let Some(group) = resource.group.filter(|_| dry_run.needs_restart) {
             self.poll_groups().await;
             self.check_unhealthy_members(group, None, &self.view()).map_or(Ok(()), |why| {
                 Err(format!("{why}; this change restarts every member, so all must be healthy"))
@@ -121,6 +121,32 @@ impl Worker<'_> {
         resources.any(|r| r.kind.manage().unverified_change(&view).is_some())
     }
 
+    /// Returns whether members are unhealthy with an unverified change that an earlier run left, and that
+    /// was not visible when this run began.
+    pub(super) fn has_inherited_change(&self, group: GroupId) -> bool {
+        if lock(&self.verifying).contains(&group) {
+            return false;
+        }
+        let view = self.view();
+        let is_inherited = |r: &Resource| {
+            let status = |view| r.kind.manage().unverified_change(view).map(|change| change.status);
+            matches!(status(&view), Some(VerificationStatus::Starting | VerificationStatus::Failed))
+                && status(&self.initial_view).is_none()
+        };
+        self.planner.resources.iter().filter(|r| r.group == Some(group)).any(is_inherited)
+    }
+
+    /// Commits or rolls back the group's inherited change. Returns whether there was one.
+    pub(super) async fn resolve_inherited_change(&self, group: GroupId) -> bool {
+        if !self.has_inherited_change(group) || !lock(&self.verifying).insert(group) {
+            return false;
+        }
+        self.commit_or_roll_back(Some(group), true).await;
+        // The change was not one of this run's steps, so its rollback fails none of them.
+        lock(&self.rolled_back).retain(|index| self.planner.resources[*index].group != Some(group));
+        true
+    }
+
     fn rollback_tasks(&self, group: Option<GroupId>) -> Vec<RollbackTask> {
         let observed = lock(&self.observed);
         let is_in_group = |r: &Resource| group.is_none() || r.group == group;
@@ -166,7 +192,7 @@ impl Worker<'_> {
         let Some(group) = first.and_then(|task| self.planner.resources[task.index].group) else { return };
         let what = format!("{} with its new settings", group.name());
         let settled = |worker: &Self| !worker.rollback_tasks(Some(group)).iter().any(is_starting);
-        if let Err(why) = self.wait_until_healthy(&what, group, settled).await {
+        if let Err(why) = self.poll_until_healthy(&what, group, settled).await {
             self.sink.event(Event::Note { text: why });
         }
     }
