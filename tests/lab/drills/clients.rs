@@ -47,15 +47,14 @@ fn install_clients() -> Result {
     TimedCommand::new(seconds(600), ["bash", "-c", &script]).dir(repository_root()).run()?.ok().map(drop)
 }
 
-/// Builds the command of a client program, with the current passwords.
+/// Builds the command of a client program, with the current passwords on its standard input.
 fn client(stage: &Stage, program: &[&str], file: &str, args: &[&str]) -> Result<TimedCommand> {
     let secrets = stage.secrets()?;
     let file = repository_root().join("tests/lab/drills/clients").join(file);
     let command = stage.lab.in_network(seconds(620), &[program, &[&*file.to_string_lossy()], args].concat());
     Ok(command
         .env("PGSSLROOTCERT", stage.workdir.write("clients-ca.crt", &secrets.ca_pem)?)
-        .env("PGPASSWORD", secrets.value("postgres-app").unwrap_or_default())
-        .env("REDIS_PASSWORD", secrets.value("redis")?)
+        .stdin(format!("{}\n{}", secrets.value("postgres-app").unwrap_or_default(), secrets.value("redis")?))
         .env("STOP_FILE", stage.workdir.path(STOP_FILE)))
 }
 

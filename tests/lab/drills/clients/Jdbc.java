@@ -2,14 +2,16 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
+import java.util.Scanner;
 
 /** Runs batches and server-side prepared statements with pgJDBC, at each HOST:PORT argument. */
 public class Jdbc {
     public static void main(String[] servers) throws Exception {
+        String password = new Scanner(System.in).nextLine();
         for (String server : servers) {
             String url = "jdbc:postgresql://" + server + "/app?sslmode=verify-ca&sslrootcert="
                 + System.getenv("PGSSLROOTCERT");
-            try (Connection connection = DriverManager.getConnection(url, "app", System.getenv("PGPASSWORD"))) {
+            try (Connection connection = DriverManager.getConnection(url, "app", password)) {
                 connection.setAutoCommit(false);
                 for (int round = 0; round < 10; round++) {
                     insertAndCount(connection);

@@ -2,8 +2,8 @@
 
 usage: clients.py postgres | redis | load | held-load | redis-load
 
-The environment has PGPASSWORD, PGSSLROOTCERT and REDIS_PASSWORD. A load runs until the file in
-STOP_FILE exists, and fails at the first client error.
+Standard input has the passwords of PostgreSQL and Redis, one per line, and the environment has
+PGSSLROOTCERT. A load runs until the file in STOP_FILE exists, and fails at the first client error.
 """
 
 import asyncio
@@ -22,6 +22,8 @@ NODES = ["192.168.15.101", "192.168.15.102", "192.168.15.103"]
 VIP = "192.168.15.200"
 POOL_PORT, WRITE_PORT, READ_PORT = 6432, 5000, 5001
 CA = os.environ["PGSSLROOTCERT"]
+POSTGRES_PASSWORD, REDIS_PASSWORD = sys.stdin.read().split("\n")
+LOGIN = {"user": "app", "password": POSTGRES_PASSWORD}
 # Ends a load whose drill has died. One load spans three applies, each of which has its own time limit.
 MAX_LOAD_SECONDS = 600 * int(os.environ.get("HACLUSTER_LAB_SLOWER", "1"))
 
@@ -33,7 +35,7 @@ def expect(actual, expected):
 def connect(port, host=VIP, **options):
     # The certificate of PostgreSQL does not name the HAProxy node in front of it.
     sslmode = "verify-full" if port == POOL_PORT else "verify-ca"
-    return psycopg.connect(host=host, port=port, user="app", dbname="app", sslmode=sslmode, autocommit=True, **options)
+    return psycopg.connect(host=host, port=port, dbname="app", sslmode=sslmode, autocommit=True, **LOGIN, **options)
 
 
 def expect_refusal(reason, **options):
@@ -71,7 +73,7 @@ def check_startup_parameters():
 
 async def check_asyncpg():
     context = ssl.create_default_context(cafile=CA)
-    async with asyncpg.create_pool(host=VIP, port=POOL_PORT, user="app", database="app", ssl=context) as pool:
+    async with asyncpg.create_pool(host=VIP, port=POOL_PORT, database="app", ssl=context, **LOGIN) as pool:
         for _ in range(3):
             results = await asyncio.gather(*(pool.fetchval("select $1::int", number) for number in range(30)))
             expect(results, list(range(30)))
@@ -87,7 +89,7 @@ def check_postgres():
 
 
 def redis_options():
-    return {"password": os.environ["REDIS_PASSWORD"], "ssl": True, "ssl_ca_certs": CA, "socket_timeout": 5}
+    return {"password": REDIS_PASSWORD, "ssl": True, "ssl_ca_certs": CA, "socket_timeout": 5}
 
 
 def sentinel():
@@ -111,7 +113,7 @@ def check_django_cache():
         "CLIENT_CLASS": "django_redis.client.SentinelClient",
         "SENTINELS": [(node, 26379) for node in NODES],
         "SENTINEL_KWARGS": redis_options(),
-        "PASSWORD": os.environ["REDIS_PASSWORD"],
+        "PASSWORD": REDIS_PASSWORD,
         "CONNECTION_POOL_KWARGS": {"ssl": True, "ssl_ca_certs": CA},
     }
     backend = {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": "redis://cold/0", "OPTIONS": options}
