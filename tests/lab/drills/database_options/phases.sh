@@ -66,7 +66,7 @@ check_objects() {
         expect 0 first sql "$service.Jo*._d0*" 'table orders'
         expect 0 inherited sql "$service.app.copy" '\dn'
         expect 2 reject sql "$service.Jo*._d0*" 'select 1' '&dbname=copy'
-        expect 2 reject sql "$service.jan*" 'select 1' "&dbname=$(url 'postgres.Jo*.a_3db*' | sed 's|.*/||; s|?.*||')"
+        expect 2 reject sql "$service.jan*" 'select 1' "&dbname=$(url 'postgres.Jo*.a_3db*.url' | sed 's|.*/||; s|?.*||')"
     done
     eventually expect 0 'physical|' sql postgres.app.copy 'READ_REPLICATION_SLOT archive' '&replication=true'
 }
