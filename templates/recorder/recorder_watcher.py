@@ -22,6 +22,7 @@ import psycopg2
 import recorder_member as member
 import recorder_store as store
 import recorder_wal
+import yaml
 from recorder_store import HEARTBEAT, Json
 
 INTERVAL = 0.5
@@ -39,6 +40,14 @@ WAITING_COMMITS = "select pid, xact_start from pg_stat_activity where wait_event
 # The errors that every new client gets, unlike a wrong password of the watcher's own role.
 REFUSAL = re.compile(r"certificate verify failed|server certificate for .*|remaining connection slots|too many clients")
 SSL_REQUEST = bytes.fromhex("0000000804d2162f")
+
+
+def is_configured() -> bool:
+    """Returns false while Patroni's configuration is missing, damaged, or that of a cluster before its adoption."""
+    try:
+        return bool(member.data_directory() and member.primary_login(""))
+    except (OSError, ValueError, LookupError, TypeError, yaml.YAMLError):
+        return False
 
 
 class NewClients(threading.Thread):
@@ -70,7 +79,7 @@ class NewClients(threading.Thread):
             refusals = {}
             for kind, attempt in [("clients_refused", self.connect), ("pooler_refused", self.verify_pooler)]:
                 try:
-                    if self.address:
+                    if self.address and is_configured():
                         attempt(member.primary_login(self.address))
                 except (psycopg2.Error, OSError) as error:
                     if found := REFUSAL.search(str(error)):
@@ -220,7 +229,7 @@ class Watcher:
 
     def observe(self) -> None:
         started, clock = time.time(), time.monotonic()
-        if not member.CONFIG.exists() or member.is_standby_region():
+        if not is_configured() or member.is_standby_region():
             self.responded, self.server = started + START_GRACE, None
             if self.history.last["state"]:
                 self.history.set_state(started, "unobserved")
