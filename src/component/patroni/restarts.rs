@@ -189,9 +189,11 @@ fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View
         .is_some_and(|status| status["pending_restart"] == true);
     let may_need_restart =
         || PatroniConfig::parameters(&configuration.change).any(|(name, ..)| needs_restart(name).is_none());
+    // While the members of an existing cluster boot, it is not known which settings will change.
+    let is_unknown = matches!(configuration.change, Change::Late(_)) && view.services.patroni.is_formed;
     if is_pending {
         assessment.add_pending_action(ServiceAction::Restart, &configuration.id);
-    } else if may_need_restart() {
+    } else if is_unknown || may_need_restart() {
         assessment.change = Change::Late(format!("known after {}", configuration.id));
     } else if !matches!(assessment.change, Change::Unreadable(_)) {
         assessment.change = Change::None;

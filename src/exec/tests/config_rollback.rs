@@ -114,6 +114,9 @@ async fn unverified_change_that_appears_during_the_run_is_rolled_back() {
         let lab = patroni_cluster(&members, declared);
         let unit = lab.path("n2", "units/patroni.service");
         fs::remove_file(&unit).unwrap();
+        let data = lab.path("n1", "root/data");
+        fs::create_dir_all(&data).unwrap();
+        fs::write(data.join("PG_VERSION"), "17\n").unwrap();
         let before = json!({ "postgresql": { "parameters": { "max_connections": "100" } } }).to_string();
         {
             let mut state = members.state();
