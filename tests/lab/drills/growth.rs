@@ -132,6 +132,10 @@ fn lose_quorum(stage: &mut Stage) -> Result<String> {
         let is_held = "journalctl -b -u 'etcd-patroni@*' | grep -q 'continued without it' && ! pgrep -x etcd";
         stage.lab.on_all(&["node1", "node2"], is_held)
     })?;
+    // `apply` refuses its plan if a service starts before the confirmation.
+    wait_for("the end of the boot", seconds(90), seconds(2), || {
+        stage.lab.on_all(&["node1", "node2"], "systemctl is-active patroni && pg_isready")
+    })?;
     page.run_typing(stage, "hacluster apply", &["yes"])?;
     ensure!(wait_for_members(stage, &NODES)? == "node3", "node3 is no longer the primary");
     stage.expect_converged()?;
