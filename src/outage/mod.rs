@@ -36,9 +36,6 @@ use handover::handover_script;
 use wait::Wait;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
-/// Patroni reports a switchover before the promotion. A probe of the whole cluster in that time would compete with
-/// the promotion for the CPUs, and prolong the write downtime.
-const PROMOTION_TIME: Duration = Duration::from_secs(2);
 
 /// A command that holds the cluster lock while it takes nodes out of service.
 pub(crate) struct Outage<'a> {
@@ -133,9 +130,6 @@ impl<'a> Outage<'a> {
             self.ui.print_error(&format!("warning: {warning}"));
         }
         self.run_command(name, &format!("perform the {description}"), &script).await?;
-        if group == GroupId::PATRONI {
-            tokio::time::sleep(PROMOTION_TIME).await;
-        }
         let has_moved = |health: &ClusterHealth<'_>| {
             let view = &health.observed.view;
             match group.leader_host(view) {

@@ -29,6 +29,9 @@ const REPLAY_SECONDS: u32 = 300;
 const REVIVE_SECONDS: u32 = 10;
 /// The timeout for a switchover request. Patroni itself gives up after 20 s.
 const SWITCHOVER_SECONDS: u32 = 60;
+/// The pause after a switchover request. Patroni responds before the promotion, and a health check in that time
+/// would compete with it for the CPUs and prolong the write downtime.
+const PROMOTION_SECONDS: u32 = 2;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -185,7 +188,8 @@ impl ResourceKind for PatroniRestart {
     fn leader_transfer_script(&self, from: &str, to: &str) -> Option<Script> {
         let body = json!({ "leader": from, "candidate": to }).to_string();
         let request = self.rest().request_command("POST", "/switchover", &body, SWITCHOVER_SECONDS);
-        (!self.passwords.is_empty()).then(|| Script::new(request))
+        let script = format!("{{ {request}; }} && sleep {PROMOTION_SECONDS}");
+        (!self.passwords.is_empty()).then(|| Script::new(script))
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
