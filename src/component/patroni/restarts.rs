@@ -190,7 +190,9 @@ fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View
     let may_need_restart =
         || PatroniConfig::parameters(&configuration.change).any(|(name, ..)| needs_restart(name).is_none());
     // While the members of an existing cluster boot, it is not known which settings will change.
-    let is_unknown = matches!(configuration.change, Change::Late(_)) && view.services.patroni.is_formed;
+    let is_unknown = matches!(configuration.change, Change::Late(_))
+        && view.services.patroni.is_formed
+        && !view.services.patroni.statuses.contains_key(&*assessment.host);
     if is_pending {
         assessment.add_pending_action(ServiceAction::Restart, &configuration.id);
     } else if is_unknown || may_need_restart() {
