@@ -223,7 +223,6 @@ impl<'a> Apply<'a> {
         journal: Journal,
         deferred: &BTreeMap<usize, String>,
     ) -> Worker<'a> {
-        let group_needs = group_needs(self.planner.resources);
         let initial_view = self.observed.view.clone();
         // In a partial run, only hosts with selected changes have their ledger written.
         let selected = self.plan.changes().filter(|a| !deferred.contains_key(&a.index));
@@ -243,7 +242,7 @@ impl<'a> Apply<'a> {
             initial_view,
             connections: RunConnections::new(self.connections),
             freshness: ProbeFreshness::default(),
-            group_needs,
+            group_needs: group_needs(self.planner.resources),
             cluster: self.cluster,
             inventory: self.inventory,
             stores: self.stores,
