@@ -28,11 +28,12 @@ impl SentinelClient {
         Ok(client)
     }
 
+    /// Passes the password on standard input, because the scanner reports a secret in any environment.
     fn run_command(&self, address: &str, port: &str, args: &[&str]) -> Result<String> {
-        let tls = ["redis-cli", "--tls", "--cacert", &self.ca, "--no-auth-warning"];
-        let call = [&tls[..], &["-h", address, "-p", port], args].concat();
-        let call = self.lab.in_network(seconds(1), &call).env("REDISCLI_AUTH", &self.password);
-        Ok(call.run()?.combined().trim().to_owned())
+        let call = ["redis-cli", "--tls", "--cacert", &self.ca, "-h", address, "-p", port];
+        let input = format!("auth {}\n{}\n", self.password, args.join(" "));
+        let output = self.lab.in_network(seconds(1), &call).stdin(input).run()?.combined();
+        Ok(output.strip_prefix("OK\n").unwrap_or(&output).trim().to_owned())
     }
 
     /// Returns the primary's address according to the first Sentinel that responds.
