@@ -118,7 +118,6 @@ impl DocPage {
     }
 
     /// Marks a command of the page as skipped. The drill's result shows the reason.
-    #[allow(dead_code, reason = "needed only while a page has a command that the lab cannot run")]
     pub fn skip(&mut self, start: &str, reason: &str) -> Result {
         let command = self.take(start)?;
         self.skipped.push(format!("; skipped `{command}`: {reason}"));

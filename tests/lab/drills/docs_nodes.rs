@@ -32,6 +32,9 @@ fn changing_nodes(stage: &mut Stage) -> Result<String> {
     ensure!(cluster.wait_healthy(&HOSTS, seconds(60))? != "node2", "node2 is still the primary");
     page.run(stage, "hacluster node undrain")?;
     stage.expect_converged()?;
+    for command in ["exec", "exec", "exec", "apply", "failover", "apply"] {
+        page.skip(&format!("hacluster {command}"), "the drill new-addresses runs it")?;
+    }
     page.finish()
 }
 
