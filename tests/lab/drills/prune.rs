@@ -41,7 +41,7 @@ needs = ["base"]
 
 [[step]]
 name    = "packages"
-package = ["libjq1", "sudo"]
+package = ["liblsof0", "sudo"]
 
 [[step]]
 name = "account"
@@ -127,7 +127,7 @@ fn check_adoption(stage: &mut Stage) -> Result {
 /// duration of the apply in seconds.
 fn check_removal(stage: &mut Stage) -> Result<f64> {
     stage.lab.on_all(&HOSTS, "echo precious >/srv/drill/rows")?;
-    stage.lab.sh("node1", "apt-get -q -y install jq >/dev/null 2>&1")?;
+    stage.lab.sh("node1", "apt-get -q -y install lsof >/dev/null 2>&1")?;
     fs::remove_file(stage.workdir.path(PLAYBOOK)).map_err(|e| e.to_string())?;
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
     for expected in [
@@ -135,9 +135,9 @@ fn check_removal(stage: &mut Stage) -> Result<f64> {
         "- file:/etc/drill/drill.conf, on all 4 nodes",
         "- file:/etc/systemd/system/drill.service, on all 4 nodes",
         "- directory:/etc/drill, on all 4 nodes",
-        "- package:libjq1, on node2, node3, nas",
+        "- package:liblsof0, on node2, node3, nas",
         ". package:sudo will be left in place and no longer managed, on all 4 nodes (the resource existed before hacluster managed it)",
-        "node1 keeps package:libjq1 (no longer declared): its removal would also remove jq",
+        "node1 keeps package:liblsof0 (no longer declared): its removal would also remove lsof",
         "it is a data directory; `apply --allow-destroy` removes it",
         &format!(". file:{FOREIGN_FILE} will be left in place and no longer managed, on node3"),
     ] {
@@ -151,8 +151,8 @@ fn check_removal(stage: &mut Stage) -> Result<f64> {
         test ! -e /etc/drill -a ! -e /etc/systemd/system/drill.service -a -e /srv/drill/rows &&
         id drill >/dev/null && command -v sudo >/dev/null";
     stage.lab.on_all(&HOSTS, verify_remaining)?;
-    stage.lab.sh("node1", "jq -n 1 >/dev/null")?;
-    let verify_uninstalled = "test \"$(dpkg-query -W -f '${db:Status-Status}' libjq1)\" != installed";
+    stage.lab.sh("node1", "lsof -v 2>/dev/null")?;
+    let verify_uninstalled = "test \"$(dpkg-query -W -f '${db:Status-Status}' liblsof0)\" != installed";
     stage.lab.on_all(&["node2", "node3", "nas"], verify_uninstalled)?;
     stage.expect_converged()?;
     Ok(applied.took.as_secs_f64())
@@ -179,7 +179,7 @@ fn ensure_removal_order(stage: &Stage) -> Result {
 
 /// Checks that `--allow-destroy` removes the data directory and the user that owns it.
 fn check_data_removal(stage: &mut Stage) -> Result {
-    stage.lab.sh("node1", "apt-get -q -y remove jq >/dev/null 2>&1")?;
+    stage.lab.sh("node1", "apt-get -q -y remove lsof >/dev/null 2>&1")?;
     stage.expect(0, &["apply", "--auto-approve", "--allow-destroy"])?;
     stage.lab.on_all(&HOSTS, "test ! -e /srv/drill && ! id drill 2>/dev/null")?;
     let planned = stage.expect_converged()?;
