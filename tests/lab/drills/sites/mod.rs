@@ -11,7 +11,8 @@ const WIREGUARD: Drill = Drill {
     name: "wireguard",
     cases: &[],
     tier: Tier::Full,
-    start_state: StartState::Fresh,
+    // An apply that stops at the overlay must not have installed any service.
+    start_state: StartState::Bare,
     modifies_hosts: true,
     expected: "no lock-out; the database survives a key rotation, an isolated site and a late overlay",
     run: |stage| run_scenario(stage, "wireguard"),
@@ -21,6 +22,7 @@ pub const DRILLS: &[Drill] = &[
     WIREGUARD,
     Drill {
         name: "management-overlay",
+        start_state: StartState::Fresh,
         expected: "the VIP and replication use the LAN; an operator reaches SSH only through the overlay",
         run: |stage| run_scenario(stage, "management"),
         ..WIREGUARD
@@ -33,6 +35,7 @@ pub const DRILLS: &[Drill] = &[
     },
     Drill {
         name: "proxmox",
+        start_state: StartState::Fresh,
         expected: "one apply creates and provisions the containers; they grow, and only --allow-destroy deletes one",
         run: |stage| run_scenario(stage, "proxmox"),
         ..WIREGUARD
