@@ -80,6 +80,11 @@ provision() {
     lab sh node1 "! { journalctl; grep -rsI tskey /etc /run/hacluster /var/lib/hacluster; } | grep $AUTH_KEY"
 }
 
+print_logs() {
+    lab sh "$1" 'journalctl -b -o short -u tailscaled | tail -n 150'
+    tail -n 30 "$vendor/control.log"
+}
+
 # The outage outlasts the wait at boot, so the services start before the node has its address.
 boot_without_the_coordination_server() {
     local host=node3
@@ -91,7 +96,7 @@ boot_without_the_coordination_server() {
     eventually lab sh "$host" 'ss -Hltn | grep -q 100.64.0..:2480'
     prints 2 "cannot reach $host through the overlay" hacluster status
     kill -CONT "$control"
-    eventually is_healthy
+    eventually is_healthy || { print_logs "$host" >&2 && false; }
     is_converged
 }
 
