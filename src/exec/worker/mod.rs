@@ -344,7 +344,8 @@ impl Worker<'_> {
                         "hacluster reconnected too late to confirm the change",
                     );
                 }
-                Err(error) => why = error,
+                // The usual advice for a failed login follows the first line, and does not apply here.
+                Err(error) => error.lines().next().unwrap_or_default().clone_into(&mut why),
             }
         }
         let seen = format!("cannot open a new SSH connection, so the node will roll back the change: {why}");
