@@ -258,6 +258,14 @@ const CONTAINER_SECRETS: [&str; 7] = [
     "PGPASSWORD",
 ];
 
+/// The variables in which Coolify's containers are documented to receive secrets.
+const COOLIFY_SECRETS: [&str; 5] =
+    ["APP_KEY", "DB_PASSWORD", "POSTGRES_PASSWORD", "PUSHER_APP_SECRET", "SOKETI_DEFAULT_APP_SECRET"];
+
+/// The variables that the drills' inventories set to a secret in an application's `env`.
+const REQUESTED_SECRETS: [&str; 5] =
+    ["SECRET_KEY", "CELERY_BROKER_URL", "CELERY_RESULT_BACKEND", "JDBC", "READ_JDBC"];
+
 /// The Redis exporter accepts its own login only in a variable or an argument.
 const HOST_SECRETS: [&str; 1] = ["REDIS_EXPORTER_BASIC_AUTH_PASSWORD"];
 
@@ -270,7 +278,11 @@ fn is_in_container(process: &Path) -> bool {
 
 /// Returns a process's environment without the variables that are documented to hold a secret.
 fn environment_without_intended_secrets(process: &Path) -> Vec<u8> {
-    let intended: &[&str] = if is_in_container(process) { &CONTAINER_SECRETS } else { &HOST_SECRETS };
+    let intended = if is_in_container(process) {
+        [&CONTAINER_SECRETS[..], &COOLIFY_SECRETS, &REQUESTED_SECRETS].concat()
+    } else {
+        HOST_SECRETS.to_vec()
+    };
     // Read the environment after the cgroups, because a process that exits no longer appears to be in its container.
     let environment = fs::read(process.join("environ")).unwrap_or_default();
     let is_intended = |variable: &[u8]| {
