@@ -10,7 +10,7 @@ use crate::stage::Stage;
 /// services.
 pub const ADDRESS: &str = "192.168.15.1";
 /// The only API token that the Cloudflare mock accepts.
-pub const TOKEN: &str = "right";
+pub const TOKEN: &str = "lab-dns-token";
 
 /// A script that issues the TLS certificate of the simulated services, from the CA that the
 /// container images in the artifact index trust.

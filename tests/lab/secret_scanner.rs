@@ -266,8 +266,9 @@ const COOLIFY_SECRETS: [&str; 5] =
 const REQUESTED_SECRETS: [&str; 5] =
     ["SECRET_KEY", "CELERY_BROKER_URL", "CELERY_RESULT_BACKEND", "JDBC", "READ_JDBC"];
 
-/// The Redis exporter accepts its own login only in a variable or an argument.
-const HOST_SECRETS: [&str; 1] = ["REDIS_EXPORTER_BASIC_AUTH_PASSWORD"];
+/// The Redis exporter accepts its own login only in a variable or an argument. A VIP provider's command is documented
+/// to receive the token in a variable, and the drill's command passes it on to hcloud.
+const HOST_SECRETS: [&str; 3] = ["REDIS_EXPORTER_BASIC_AUTH_PASSWORD", "VIP_TOKEN", "HCLOUD_TOKEN"];
 
 fn is_in_container(process: &Path) -> bool {
     let cgroups = fs::read_to_string(process.join("cgroup")).unwrap_or_default();

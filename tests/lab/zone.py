@@ -92,7 +92,7 @@ class Api(BaseHTTPRequestHandler):
             trusted = ssl.create_default_context(cafile=CERT)
             with urllib.request.urlopen(AUTHORITY, context=trusted) as directory:
                 return self.answer(200, json.load(directory))
-        if self.headers.get("Authorization") != "Bearer right":
+        if self.headers.get("Authorization") != "Bearer lab-dns-token":
             error = {"code": 10000, "message": "Authentication error"}
             return self.answer(403, {"success": False, "errors": [error], "result": None})
         match [self.command, *url.path.removeprefix("/client/v4/").split("/")]:

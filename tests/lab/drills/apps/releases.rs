@@ -54,7 +54,7 @@ pub(super) fn check_bad_releases(stage: &mut Stage, site: &Site, repository: &st
         change_tag(stage, repository, tag, "1.1")?;
     }
     change_tag(stage, repository, "1.1", "1.2")?;
-    set_secret(stage, "registry", "not the password")?;
+    set_secret(stage, "registry", "lab-wrong-password")?;
     expect_failed_apply(stage, &["the registry rejects the login"])?;
     set_secret(stage, "registry", PASSWORD)?;
     change_tag(stage, repository, "1.2", "1.1")?;

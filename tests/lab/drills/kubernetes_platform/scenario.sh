@@ -44,7 +44,7 @@ start_internet() {
     bundle_image docker.io/cloudflare/cloudflared:2026.10.2 cloudflared
     jq -cjn '{a: "account", t: "6ff42ae2-765d-4adf-8112-31c55c1551ef", s: ("tunnel-secret" | @base64)} | @base64' |
         hacluster secrets set tunnel
-    printf right | hacluster secrets set cloudflare-dns
+    printf lab-dns-token | hacluster secrets set cloudflare-dns
 }
 
 # Overrides the playbook with a copy that pins the lab's manifest.

@@ -194,12 +194,12 @@ moved_tag() {
         -addext subjectAltName=IP:192.168.15.50 -keyout registry.key -out registry.crt
     cat registry.crt registry.key | on nas 'cat >/etc/lab-registry.pem'
     on nas "mkdir -p /etc/docker/certs.d/$REGISTRY && cat >/etc/docker/certs.d/$REGISTRY/ca.crt" <registry.crt
-    lab enter nas env PASSWORD=pushed sh -s <"$HERE/../../private_registry.sh"
+    lab enter nas env PASSWORD=lab-push-password sh -s <"$HERE/../../private_registry.sh"
     on nas 'apt-get -qq install busybox-static >/dev/null'
     mkdir -p tiny && cp "$(lab root nas)/usr/bin/busybox" tiny/
-    eventually docker login -u lab --password-stdin "$REGISTRY" <<<pushed
+    eventually docker login -u lab --password-stdin "$REGISTRY" <<<lab-push-password
     push first
-    printf pushed | hacluster secrets set registry
+    printf lab-push-password | hacluster secrets set registry
     printf '%s\n' '[docker.registry_ca]' "'$REGISTRY' = '''$(<registry.crt)'''" '[[app]]' 'name = "tiny"' \
         "image = \"$REGISTRY/tiny:main\"" 'worker = true' 'isolated = true' 'stop_first = true' 'stop_timeout = 1' \
         'registry_username = "lab"' 'registry_password = "secret://registry"' 'hosts = ["node1"]' >>apps.toml

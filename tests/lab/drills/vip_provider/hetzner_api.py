@@ -16,7 +16,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
-TOKEN, READ_ONLY_TOKEN = "w" * 64, "r" * 64
+TOKEN, READ_ONLY_TOKEN = "wLabTok1" * 8, "rLabTok1" * 8
 NETWORK = {"id": 7, "name": "cluster", "ip_range": "192.168.0.0/16"}
 FLOATING_IP = "203.0.113.10"
 # Smaller than the real limit, so that three servers need two pages.

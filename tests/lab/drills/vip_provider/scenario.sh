@@ -23,7 +23,7 @@ routed_to() { awk -v address="$1" '$1 == address { node = $2 } END { print node 
 is_routed_to() { [[ $(routed_to "$1") == "$2" ]]; }
 has_left() { [[ $(routed_to "$1") == node[^${2#node}] ]]; }
 is_healthy() { eventually prints 0 '' hacluster status; }
-set_token() { printf "$1%.0s" {1..64} | hacluster secrets set cloud-token; }
+set_token() { printf "$1LabTok1%.0s" {1..8} | hacluster secrets set cloud-token; }
 target() { echo "host=$1 dbname=shop user=shop sslmode=require connect_timeout=2 passfile=pgpass"; }
 sql() { psql -wXAtq "$(target "$1")" -c "$2"; }
 can_write() { sql "$1" 'create table if not exists drill (id bigint primary key); delete from drill where false'; }
