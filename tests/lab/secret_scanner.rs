@@ -270,6 +270,9 @@ const REQUESTED_SECRETS: [&str; 5] =
 /// to receive the token in a variable, and the drill's command passes it on to hcloud.
 const HOST_SECRETS: [&str; 3] = ["REDIS_EXPORTER_BASIC_AUTH_PASSWORD", "VIP_TOKEN", "HCLOUD_TOKEN"];
 
+/// The variables in which a drill's own client has its password. Such a client is marked with `DRILL_CLIENT=1`.
+const CLIENT_SECRETS: [&str; 2] = ["PGPASSWORD", "REDISCLI_AUTH"];
+
 fn is_in_container(process: &Path) -> bool {
     let cgroups = fs::read_to_string(process.join("cgroup")).unwrap_or_default();
     // The lab itself may run in a container.
@@ -279,13 +282,16 @@ fn is_in_container(process: &Path) -> bool {
 
 /// Returns a process's environment without the variables that are documented to hold a secret.
 fn environment_without_intended_secrets(process: &Path) -> Vec<u8> {
-    let intended = if is_in_container(process) {
+    let mut intended = if is_in_container(process) {
         [&CONTAINER_SECRETS[..], &COOLIFY_SECRETS, &REQUESTED_SECRETS].concat()
     } else {
         HOST_SECRETS.to_vec()
     };
     // Read the environment after the cgroups, because a process that exits no longer appears to be in its container.
     let environment = fs::read(process.join("environ")).unwrap_or_default();
+    if environment.split(|byte| *byte == 0).any(|variable| variable == b"DRILL_CLIENT=1") {
+        intended.extend(CLIENT_SECRETS);
+    }
     let is_intended = |variable: &[u8]| {
         intended
             .iter()

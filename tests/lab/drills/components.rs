@@ -63,7 +63,7 @@ fn check_redis(stage: &Stage) -> Result {
     let ca = stage.workdir.write("ca.crt", &secrets.ca_pem)?;
     let redis = |password: Option<&str>, args: &[&str]| {
         let client = ["redis-cli", "--tls", "--cacert", &ca.to_string_lossy(), "-h", address("node1")];
-        let call = stage.lab.in_network(seconds(10), &[&client[..], args].concat());
+        let call = stage.lab.in_network(seconds(10), &[&client[..], args].concat()).env("DRILL_CLIENT", "1");
         let output = password.into_iter().fold(call, |call, value| call.env("REDISCLI_AUTH", value)).run()?;
         Ok::<_, String>(output.combined().trim().to_owned())
     };

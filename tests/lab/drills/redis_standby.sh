@@ -9,7 +9,7 @@ redis() { timeout 10 redis-cli --tls --cacert ca.crt -h "192.168.15.10${1#node}"
 log_in() {
     hacluster output ca_certificate >ca.crt
     REDISCLI_AUTH=$(hacluster secrets get redis)
-    export REDISCLI_AUTH
+    export DRILL_CLIENT=1 REDISCLI_AUTH
 }
 
 apply() { hacluster apply --auto-approve --no-diff; }

@@ -47,7 +47,7 @@ const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 /// privileges.
 pub(super) fn redis_script(script: &str) -> String {
     format!(
-        "export REDISCLI_AUTH=$(sed -n 's/^masterauth //p' /etc/redis/redis.conf)
+        "export DRILL_CLIENT=1 REDISCLI_AUTH=$(sed -n 's/^masterauth //p' /etc/redis/redis.conf)
         redis() {{ redis-cli --user hacluster --no-auth-warning --tls --cacert /etc/hacluster/pki/ca.crt \"$@\"; }}
         {script}"
     )

@@ -15,7 +15,7 @@ edit() { grep -q -e "$2" "new/$1" && sed -i "s|$2|$3|" "new/$1"; }
 get() { curl -qfsS -m 20 --noproxy '*' --cacert ca.crt --connect-to ::192.168.15.100: "https://$1.example.org/"; }
 serves() { prints 0 "$2" get "$1"; }
 variable() { on node2 "hacluster-app exec web printenv $1"; }
-log_in() { PGPASSWORD=$3 psql -wXAtc 'select current_user' "host=192.168.15.200 port=$1 dbname=${4:-web} user=$2"; }
+log_in() { DRILL_CLIENT=1 PGPASSWORD=$3 psql -wXAtc 'select current_user' "host=192.168.15.200 port=$1 dbname=${4:-web} user=$2"; }
 has() { tr -s ' \n' ' ' <"$1" | grep -F -e "$2" >/dev/null || { cat "$1" && echo "missing: $2" && return 1; }; }
 lacks() { ! grep -E -e "$2" "$1"; }
 fails() { ! "$@" >output.log 2>&1; }
@@ -106,7 +106,7 @@ rotation() {
         prints 2 'authentication failed' log_in $port web "$old"
         prints 2 'authentication failed' log_in $port web_rotation "$old"
     done
-    PGPASSWORD=$new prints 0 '<web>' psql -h 192.168.15.200 -U web -XAtc "select '<' || tableowner || '>' from pg_tables where tablename = 'tags'"
+    DRILL_CLIENT=1 PGPASSWORD=$new prints 0 '<web>' psql -h 192.168.15.200 -U web -XAtc "select '<' || tableowner || '>' from pg_tables where tablename = 'tags'"
     is_converged
 }
 

@@ -7,7 +7,7 @@ NOTES='/srv/notes[1]'
 wipe() { lab reset "$@" && lab packages restic; }
 write_note() { on "$1" "echo $2 >'$NOTES/note' && chown daemon '$NOTES/note'"; }
 has_note() { [[ $(on "$1" "cd '$NOTES' && cat note && stat -c '%U %a' . && stat -c %U note" | xargs) == "$2 daemon 750 daemon" ]]; }
-redis() { REDISCLI_AUTH=$(hacluster secrets get redis) timeout 10 redis-cli -h "192.168.15.10${1#node}" "${@:2}"; }
+redis() { DRILL_CLIENT=1 REDISCLI_AUTH=$(hacluster secrets get redis) timeout 10 redis-cli -h "192.168.15.10${1#node}" "${@:2}"; }
 has_key() { for node in "${@:2}"; do [[ $(redis "$node" get marker) == "$1" ]] || return 1; done; }
 set_key() { for node in node1 node2 node3; do [[ $(redis $node set marker "$1" 2>&1) != OK ]] || return 0; done && false; }
 

@@ -19,7 +19,7 @@ measured() { echo "$1" >>results; }
 
 # query ADDRESS STATEMENT: connects as an application that has resolved the global name to the address.
 query() {
-    PGPASSWORD=$(<password) timeout 20 psql -AtXqw -c "$2" \
+    DRILL_CLIENT=1 PGPASSWORD=$(<password) timeout 20 psql -AtXqw -c "$2" \
         "host=db.global.example.org hostaddr=$1 user=app sslmode=verify-full sslrootcert=ca.crt connect_timeout=3"
 }
 insert() { query "$1" "insert into rows values (${EPOCHREALTIME/./}) returning id"; }

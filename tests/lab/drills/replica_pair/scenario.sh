@@ -26,7 +26,7 @@ as_reports() { psql -wXAtq "host=$(address_of node1) port=6432 user=reports dbna
 
 # redis NODE PORT COMMAND...
 redis() {
-    REDISCLI_AUTH=$(<redis_password) timeout $((2 * ${HACLUSTER_LAB_SLOWER:-1})) \
+    DRILL_CLIENT=1 REDISCLI_AUTH=$(<redis_password) timeout $((2 * ${HACLUSTER_LAB_SLOWER:-1})) \
         redis-cli --tls --cacert pair.crt -h "$(address_of "$1")" -p "$2" "${@:3}"
 }
 redis_primary() { redis $WITNESS 26379 sentinel get-master-addr-by-name pair | sed -n 's/^192.168.15.10/node/p' | grep .; }

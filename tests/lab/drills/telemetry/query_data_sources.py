@@ -46,6 +46,7 @@ def query_postgres(source: Source) -> None:
     host, port = source["url"].split(":")
     environment = {
         "PATH": os.environ["PATH"],
+        "DRILL_CLIENT": "1",
         "PGPASSWORD": expand(source["secureJsonData"]["password"]),
         "PGSSLMODE": options["sslmode"],
         "PGSSLROOTCERT": options["sslRootCertFile"],

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd /
 read -r REDISCLI_AUTH
-export REDISCLI_AUTH
+export DRILL_CLIENT=1 REDISCLI_AUTH
 as_postgres() { runuser -u postgres -- "$@"; }
 
 fill_redis() {
