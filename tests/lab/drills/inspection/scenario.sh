@@ -108,7 +108,7 @@ console() {
     hacluster console >console.url &
     eventually test -s console.url
     /usr/bin/python3 "$here/browser.py" "$(<console.url)" $! "$node" lab kill "$node"
-    prints 1 '' grep -F "$(hacluster output postgres.shop.password)" state.json
+    prints 1 '' grep -Ff <(hacluster output postgres.shop.password) state.json
     prints 4 'unused indexes are not listed' hacluster insights
     prints 4 "cannot read $node" hacluster forecast
     lab reset "$node"

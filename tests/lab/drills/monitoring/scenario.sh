@@ -102,7 +102,7 @@ access_control() {
     hacluster output ca_certificate >ca.crt
     prints 22 401 curl -fsS --cacert ca.crt https://192.168.15.102:9090/api/v1/rules
     prints 22 401 curl -fsS --cacert ca.crt https://192.168.15.102:9093/api/v2/alerts
-    prints 0 '<h2 id="NodeDown">' curl -fsS --cacert ca.crt -u "admin:$(hacluster output monitoring.password)" \
+    prints 0 '<h2 id="NodeDown">' curl -fsS --cacert ca.crt -K <(echo "user = admin:$(hacluster output monitoring.password)") \
         https://192.168.15.102:9090/user/runbook.html
     prints 56 'certificate' lab enter node2 curl -fsS --cacert /etc/hacluster/pki/ca.crt https://192.168.15.101:9099/metrics
 }

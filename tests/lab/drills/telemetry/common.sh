@@ -35,6 +35,9 @@ declare_no_database() { printf '[etcd]\nenabled = false\n[postgres]\nenabled = f
 
 https() { curl -fsS -m 20 --cacert <(hacluster output ca_certificate) "$@"; }
 
+# as_admin PASSWORD CURL_ARGUMENT...: keeps the password out of curl's command line.
+as_admin() { https -H @<(echo "Authorization: Basic $(printf admin:%s "$1" | base64 -w0)") "${@:2}"; }
+
 # memory_of NODE UNIT: prints the resident memory of the unit's processes in MB.
 memory_of() {
     lab sh "$1" ps -eo unit:60,rss | awk -v unit="$2.service" '$1 == unit { sum += $2 } END { printf "%d MB", sum / 1024 }'

@@ -28,7 +28,7 @@ END
     for name in reader monitoring-password logs-password; do printf %s "$PASSWORD" | hacluster secrets set "$name"; done
 }
 
-log_in() { https -u "admin:$1" "$(hacluster output grafana.node1.url)/api/user"; }
+log_in() { as_admin "$1" "$(hacluster output grafana.node1.url)/api/user"; }
 query_data_sources() { lab sh node1 'cd / && runuser -u grafana python3 -' <"$here/query_data_sources.py"; }
 started_at() { lab sh node1 systemctl show -p ActiveEnterTimestampMonotonic grafana-server; }
 

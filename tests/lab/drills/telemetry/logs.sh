@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 URL=https://192.168.15.101:9428
 
-query() { https -u "admin:$(hacluster output logs.password)" "$URL/select/logsql/query" --data-urlencode "query=$1"; }
+query() { as_admin "$(hacluster output logs.password)" "$URL/select/logsql/query" --data-urlencode "query=$1"; }
 
 # has_lines COUNT FILTER: succeeds if that many different messages match.
 has_lines() { prints 0 "\"lines\":\"$1\"" query "$2 | stats count_uniq(_msg) lines"; }
@@ -36,8 +36,8 @@ refuse_other_clients() {
     old=$(hacluster output logs.password)
     printf %s "$PASSWORD" | hacluster secrets set logs-password
     apply
-    prints 22 401 https -u "admin:$old" "$URL/health"
-    https -u "admin:$PASSWORD" "$URL/select/vmui/" >/dev/null
+    prints 22 401 as_admin "$old" "$URL/health"
+    as_admin "$PASSWORD" "$URL/select/vmui/" >/dev/null
 }
 
 catch_up_after_outage() {

@@ -20,7 +20,7 @@ send_grpc() {
             "$(hacluster output traces.otlp_grpc_endpoint)/opentelemetry.proto.collector.trace.v1.TraceService/Export"
 }
 
-query() { https -u "admin:$(hacluster output traces.password)" "$(hacluster output traces.url)$1"; }
+query() { as_admin "$(hacluster output traces.password)" "$(hacluster output traces.url)$1"; }
 has_trace() { prints 0 "order-$1" query "/api/traces/$(trace_id "$1")"; }
 
 store_spans() {

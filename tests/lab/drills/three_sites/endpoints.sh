@@ -3,6 +3,8 @@
 here=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=/dev/null
 . "$here/../scenario_helpers.sh"
+# shellcheck source=urls.sh
+. "$here/urls.sh"
 
 # server_of PORT_NAME: prints the address of the member that a client on the application node reaches.
 server_of() { lab sh nas "PGSSLROOTCERT=/etc/hacluster/pki/ca.crt psql -XAtc 'select inet_server_addr()' '$(cat "$1.url")'"; }
@@ -13,7 +15,7 @@ install() {
     hacluster secrets init
     apply
     lab sh nas apt-get -qq install --no-install-recommends postgresql-client-17 busybox-static
-    for port in write read; do hacluster output --show-secrets haproxy.shop.shop.${port}_url >$port.url; done
+    for port in write read; do hacluster output --show-secrets haproxy.shop.shop.${port}_url | save_url $port nas; done
     grep -q '@127.0.0.1:5000/shop?sslmode=verify-full' write.url
 }
 
@@ -58,7 +60,7 @@ no_primary() {
 }
 
 # The stand-in does not add TLS, which PostgreSQL requires.
-save_pgcat_url() { hacluster output --show-secrets pgcat.shop.shop.url | sed s/=disable/=require/ >pgcat.url; }
+save_pgcat_url() { hacluster output --show-secrets pgcat.shop.shop.url | sed s/=disable/=require/ | save_url pgcat nas; }
 
 pgcat() {
     lab sh nas 'bash -s' <"$here/pgcat_image.sh"

@@ -3,6 +3,8 @@
 here=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=/dev/null
 . "$here/../scenario_helpers.sh"
+# shellcheck source=urls.sh
+. "$here/urls.sh"
 
 # Site N consists of the database node nodeN and this node.
 apps=([1]=node4 [2]=node5 [3]=witness)
@@ -32,7 +34,8 @@ install() {
     eventually is_healthy
     is_converged
     for port in write read; do
-        echo "$(hacluster output --show-secrets haproxy.proposals.proposals.${port}_url)&sslrootcert=/etc/hacluster/pki/ca.crt" >$port.url
+        echo "$(hacluster output --show-secrets haproxy.proposals.proposals.${port}_url)&sslrootcert=/etc/hacluster/pki/ca.crt" |
+            save_url $port "${apps[@]}"
     done
     for site in 1 2 3; do
         lab sh "${apps[site]}" apt-get -qq install --no-install-recommends postgresql-client-17 python3-psycopg2 >/dev/null
