@@ -9,7 +9,7 @@ export LC_ALL=C.UTF-8
 LAB=$(readlink -f "$(dirname "${BASH_SOURCE[0]}")/../..")
 # shellcheck source=../../lib/layout.sh
 . "$LAB/lib/layout.sh"
-for part in "$LAB"/../../src/cmd/rehearse/sandbox/scripts/*.sh "$LAB"/lib/{prepare,kubernetes}.sh; do
+for part in "$LAB"/../../src/cmd/rehearse/sandbox/scripts/*.sh "$LAB"/lib/{prepare,kubernetes,go_programs}.sh; do
     # shellcheck source=../../../../src/cmd/rehearse/sandbox/scripts/common.sh
     . "$part"
 done
