@@ -28,6 +28,25 @@ segment_end() {
     echo $(((0x${number%????????} << 32) + (0x${number#????????} + 1) * $(stat -c %s "$1")))
 }
 
+# pg_rewind leaves the discarded WAL in the segment in which the timelines fork. If the primary has already removed its
+# version of that segment, PostgreSQL would replay the discarded one instead of waiting for the archive.
+remove_discarded_segments() {
+    [ ! -e "pg_wal/$file" ] || return
+    timeline=$((0x$(printf %.8s "$file")))
+    for older in pg_wal/????????"${file#????????}"; do
+        if [ -e "$older" ] && [ $((0x$(printf %.8s "${older#*/}"))) -lt "$timeline" ] && must_reach_timeline; then
+            rm "$older"
+        fi
+    done
+}
+
+# A member that has not been rewound still needs its own segment, for its recovery or for a later rewind.
+must_reach_timeline() {
+    control=$(LC_ALL=C "/usr/lib/postgresql/$(cat PG_VERSION)/bin/pg_controldata" .) &&
+        [ "$(printf '%s\n' "$control" | sed -n 's/^Min recovery ending loc.s timeline: *//p')" -ge "$timeline" ]
+}
+
+[ "$path" != pg_wal/RECOVERYXLOG ] || remove_discarded_segments
 case $path in
 pg_wal/RECOVERY*) [ -e $permit ] && is_permitted <$permit || exit 1 ;;
 *) ;; # pg_rewind reads this member's own WAL.

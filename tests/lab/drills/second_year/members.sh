@@ -21,12 +21,16 @@ stay_away() {
     patroni_setting member_slots_ttl=null
 }
 
-# The first member is a replica. The second is the primary, which needs a rewind and a new timeline.
+# The first member is a replica. The second is the primary, which needs a rewind and a new timeline. The repository
+# returns last, so each member first replays what its own pg_wal offers, which must not include the WAL that a rewind discards.
 rejoin_from_archive() {
     local node
     for node in "$(replica)" "$(primary)"; do
         stay_away "$node"
+        on nas 'systemctl stop pgbackrest'
         lab boot "$node"
+        eventually prints 0 'has already been removed' on "$node" 'journalctl -b -u patroni'
+        on nas 'systemctl start pgbackrest'
         is_healthy
         eventually has_all_rows
         prints 0 'restored log file' on "$node" 'journalctl -b -u patroni'
