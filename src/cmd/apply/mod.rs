@@ -2,6 +2,7 @@
 
 pub(crate) mod guests;
 mod shared_secrets;
+mod synchronous_standby;
 mod vip_delivery;
 pub(crate) mod args;
 
@@ -158,7 +159,11 @@ pub(super) async fn plan_and_apply(
     let summary = apply.run().await.map_err(Failure::from);
     sink.flush();
     reporter.finish();
-    let summary = report_summary(ui, workspace, summary?)?;
+    let summary = summary?;
+    if exit(&summary) == Exit::Clean {
+        synchronous_standby::wait(ui, workspace, &probers).await;
+    }
+    let summary = report_summary(ui, workspace, summary)?;
     // A step may have failed because of an unreachable VIP, so the check also follows a failed run.
     if checks_vips && !summary.interrupted && !summary.aborted {
         vip_delivery::check(workspace, &probers).await?;

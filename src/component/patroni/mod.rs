@@ -34,5 +34,5 @@ pub(crate) mod rollback;
 pub(crate) mod condition;
 pub(crate) mod member_log;
 pub(crate) mod status;
+pub(crate) mod synchronous;
 mod fast_failover;
-mod synchronous;

@@ -63,6 +63,18 @@ impl SynchronousSettings {
     }
 }
 
+/// Returns whether there are too few synchronous standbys, although Patroni could select a replica that streams.
+pub(crate) fn is_selection_pending(patroni: &PatroniView) -> bool {
+    let (Some(settings), Some(leader)) = (SynchronousSettings::from_view(patroni), patroni.leader_host())
+    else {
+        return false;
+    };
+    let candidates = patroni.statuses.iter().filter(|(host, status)| {
+        *host != leader && patroni.is_healthy(host) && status["tags"]["nosync"] != true
+    });
+    (usable_standbys(patroni) as u64) < settings.node_count.min(candidates.count() as u64)
+}
+
 /// Returns the number of synchronous standbys that are not known to be unhealthy.
 fn usable_standbys(patroni: &PatroniView) -> usize {
     let is_usable =
