@@ -16,7 +16,7 @@ use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::runtime::block_on;
 use crate::component::app::image::delivery::ImageDelivery;
 use crate::connection::{connect, source_location};
-use crate::exec::{Apply, EventSink, Provenance, RunSummary};
+use crate::exec::{Apply, EventSink, HostResults, Provenance, RunSummary};
 use crate::pipeline::describe::PlanReportBuilder;
 use crate::pipeline::preflight::checks;
 use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions};
@@ -32,7 +32,7 @@ use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
 use crate::secrets::Secrets;
-use crate::transport::Connection;
+use crate::transport::{Connection, Prober};
 use crate::workspace::Workspace;
 use crate::workspace::checks::limits;
 use guests::MissingGuests;
@@ -159,16 +159,26 @@ pub(super) async fn plan_and_apply(
     let summary = apply.run().await.map_err(Failure::from);
     sink.flush();
     reporter.finish();
-    let summary = summary?;
+    Ok(finish_run(ui, workspace, &probers, summary?, checks_vips).await?.max(partial))
+}
+
+/// Waits for the cluster to settle, prints the summary, and checks the VIPs.
+async fn finish_run(
+    ui: &Ui,
+    workspace: &Workspace,
+    probers: &HostResults<Prober>,
+    summary: RunSummary,
+    checks_vips: bool,
+) -> Result<Exit, Failure> {
     if exit(&summary) == Exit::Clean {
-        synchronous_standby::wait(ui, workspace, &probers).await;
+        synchronous_standby::wait(ui, workspace, probers).await;
     }
     let summary = report_summary(ui, workspace, summary)?;
     // A step may have failed because of an unreachable VIP, so the check also follows a failed run.
     if checks_vips && !summary.interrupted && !summary.aborted {
-        vip_delivery::check(workspace, &probers).await?;
+        vip_delivery::check(workspace, probers).await?;
     }
-    Ok(exit(&summary).max(partial))
+    Ok(exit(&summary))
 }
 
 /// Adds the likely causes and locations of failed steps to `summary`, and prints it.
