@@ -81,7 +81,10 @@ provision() {
 }
 
 print_logs() {
-    lab sh "$1" 'journalctl -b -o short -u tailscaled | tail -n 150'
+    local host
+    for host in node1 node2 node3; do
+        lab sh "$host" 'timeout 5 tailscale status; journalctl -b -o short -u tailscaled | grep -v "netcheck\|RATELIMIT" | tail -n 100'
+    done
     tail -n 30 "$vendor/control.log"
 }
 
@@ -96,7 +99,7 @@ boot_without_the_coordination_server() {
     eventually lab sh "$host" 'ss -Hltn | grep -q 100.64.0..:2480'
     prints 2 "cannot reach $host through the overlay" hacluster status
     kill -CONT "$control"
-    eventually is_healthy || { print_logs "$host" >&2 && false; }
+    eventually is_healthy || { print_logs >&2 && false; }
     is_converged
 }
 
