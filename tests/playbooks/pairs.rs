@@ -22,6 +22,8 @@ use std::time::Instant;
 use hacluster::facts::release::RELEASES;
 use hacluster::inventory::{Catalog, Inventory};
 use hacluster::playbook;
+use hacluster::playbook::expand::expand;
+use hacluster::playbook::render::Renderer;
 
 use factors::{Choice, Factors};
 use project::Project;
@@ -115,4 +117,38 @@ fn check_objects(objects: BTreeSet<String>) {
     let report = super::schemas::validate_objects(&Vec::from_iter(objects).join("\n---\n"));
     assert!(report.lines().count() == 1 && report.trim_end().ends_with("all known"), "{report}");
     print!("{report}");
+}
+
+/// A file step does not create its directory, and in a large inventory some other feature always does.
+#[test]
+fn each_feature_alone_creates_the_directories_of_its_files() {
+    let factors = Factors::load();
+    let conflicts = refusals::recorded_conflicts(&factors);
+    let solver = covering::Solver::new(&factors, &conflicts);
+    let choices: BTreeSet<Choice> =
+        (0..factors.levels.len()).filter_map(|id| solver.smallest(&[id])).collect();
+    let missing = map_in_parallel(&Vec::from_iter(choices), |choice| {
+        let Ok(inventory) = Project::new(&factors, choice).load("cluster.toml") else { return None };
+        Some((files_without_directory(&inventory), factors.describe(choice)))
+    });
+    let (complete, missing): (Vec<_>, Vec<_>) =
+        missing.into_iter().flatten().partition(|(files, _)| files.is_empty());
+    assert!(missing.is_empty(), "{missing:#?}");
+    assert!(complete.len() > factors.names.len());
+}
+
+/// Returns the files in directories of hacluster that no step on their node creates.
+fn files_without_directory(inventory: &Inventory) -> BTreeSet<String> {
+    let playbooks = playbook::built_in().unwrap();
+    let resources = expand(&playbooks, &inventory.context(), &Renderer::new(None, None)).unwrap();
+    let ids: BTreeSet<&str> = resources.iter().map(|resource| &*resource.id).collect();
+    let lacks_directory = |id: &&&str| {
+        let Some((directory, _)) = id.rsplit_once('/') else { return false };
+        // On TrueNAS, the directory is a dataset.
+        id.contains("/file:")
+            && !id.contains(":/mnt/")
+            && directory.contains("hacluster")
+            && !ids.contains(&*directory.replacen("/file:", "/directory:", 1))
+    };
+    ids.iter().filter(lacks_directory).map(|id| (*id).to_owned()).collect()
 }
