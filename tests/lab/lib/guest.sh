@@ -91,6 +91,8 @@ mount_guest_kernel() {
     mount -t proc proc "$2/proc"
     mount -t tmpfs -o size="$GUEST_MEMORY" memory "$2/dev"
     mkdir "$2/dev/shm"
+    # Without it, the console does not open.
+    cp -a /dev/null "$2/dev/"
 }
 
 # exec_guest_kernel ROOT ARGUMENT...
