@@ -23,7 +23,7 @@ collect_journals() {
     lab sh node1 logger -t drill -p err on the store
     eventually has_lines 1 '_HOSTNAME:=node1 SYSLOG_IDENTIFIER:=drill level:=error "on the store"'
     eventually has_lines 1 '_HOSTNAME:=node2 "before the installation"'
-    [[ -n $(query '_time:1h _HOSTNAME:=node2 _SYSTEMD_UNIT:=ssh.service | limit 1') ]]
+    eventually prints 0 '"_msg"' query '_time:1h _HOSTNAME:=node2 _SYSTEMD_UNIT:=ssh.service | limit 1'
 }
 
 refuse_other_clients() {
@@ -41,10 +41,12 @@ refuse_other_clients() {
 }
 
 catch_up_after_outage() {
+    # The store keeps a line in memory for up to 11 s.
+    sleep 12
     lab kill node1
     lab sh node2 'seq -f "outage %g" 200 | logger -t outage'
     # The agent must resume from its saved position, not from memory.
-    lab sh node2 systemctl restart hacluster-logs-agent
+    lab sh node2 timeout 60 systemctl restart hacluster-logs-agent
     lab boot node1
     eventually has_lines 200 'SYSLOG_IDENTIFIER:=outage'
     has_lines 1 '"before the installation"'
