@@ -39,7 +39,8 @@ download() {
 }
 
 start_internet() {
-    cp programs/edge "$HERE/../../zone.py" "$(lab root nas)/opt"
+    # The mock of the DNS API contains the token that it expects.
+    install -m 0700 programs/edge "$HERE/../../zone.py" "$(lab root nas)/opt"
     lab sh nas sh -s <"$HERE/internet.sh" >internet.crt
     bundle_image docker.io/cloudflare/cloudflared:2026.10.2 cloudflared
     jq -cjn '{a: "account", t: "6ff42ae2-765d-4adf-8112-31c55c1551ef", s: ("tunnel-secret" | @base64)} | @base64' |
