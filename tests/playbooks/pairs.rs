@@ -149,6 +149,7 @@ fn files_without_directory(inventory: &Inventory) -> BTreeSet<String> {
             && !id.contains(":/mnt/")
             && directory.contains("hacluster")
             && !ids.contains(&*directory.replacen("/file:", "/directory:", 1))
+            && !ids.contains(&*directory.replacen("/file:/etc/hacluster", "/command:config-directory", 1))
     };
     ids.iter().filter(lacks_directory).map(|id| (*id).to_owned()).collect()
 }
