@@ -127,6 +127,16 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
 }
 
 #[test]
+fn an_optional_secret_is_generated_under_its_usual_name() {
+    let example = include_str!("../inventories/three-sites.toml");
+    let is_asked_for = |inventory: &str| {
+        problem_lines(&TestProject::new(inventory)).iter().any(|line| line.starts_with("HAC-W432"))
+    };
+    assert!(!is_asked_for(example));
+    assert!(is_asked_for(&example.replace("secret://consul-postgres_token", "secret://consul-postgres")));
+}
+
+#[test]
 fn unpinned_release_is_reported_by_validate() {
     let project = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
     insta::assert_snapshot!(problem_lines(&project).join("\n"), @"HAC-E099 cluster.toml:30 https://github.com/k3s-io/k3s/releases/download/v1.36.9%2Bk3s1/k3s has no pinned checksum | run `hacluster pin`, which records the checksum in cluster.lock");

@@ -89,6 +89,7 @@ impl Inventory {
         match user {
             Some(at) => self.postgres.user.get::<usize>(at).is_some_and(is_user_default),
             None if is_named_after_key(path, name) => true,
+            None if self.enabled_components().any(|one| one.generates_optional_secret(path, name)) => true,
             None => self
                 .catalog
                 .schema()

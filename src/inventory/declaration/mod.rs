@@ -200,8 +200,19 @@ impl Declaration {
 
     /// Returns whether the inventory key at `path` refers to a secret that the user must provide.
     pub(super) fn is_given(&self, path: &str) -> bool {
-        let is_own = |table: &str| table.split('[').next() == Some(self.name);
-        let key = path.split_once('.').filter(|(table, _)| is_own(table)).map(|(_, key)| key);
-        self.settings.iter().any(|setting| setting.is_given() && Some(setting.key.name) == key)
+        self.setting_at(path).is_some_and(Setting::is_given)
+    }
+
+    /// Returns whether the key at `path` is an optional generated secret, and `name` is `PLAYBOOK-SETTING`.
+    pub(super) fn generates_optional_secret(&self, path: &str, name: &str) -> bool {
+        self.setting_at(path).is_some_and(|setting| {
+            setting.kind == form::GENERATED_SECRET && name == format!("{}-{}", self.name, setting.key.name)
+        })
+    }
+
+    fn setting_at(&self, path: &str) -> Option<&Setting> {
+        let (_, key) =
+            path.split_once('.').filter(|(table, _)| table.split('[').next() == Some(self.name))?;
+        self.settings.iter().find(|setting| setting.key.name == key)
     }
 }
