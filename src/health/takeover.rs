@@ -84,10 +84,10 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     for host in cluster.hosts {
         section.findings.problems.extend(CHECKS.iter().filter_map(|check| check(cluster, &host.name)));
     }
-    for (subject, query) in
-        [("PgBouncer", pgbouncer::status::PROGRAM), ("the backup repository", access::PROGRAM)]
-    {
-        let slow = cluster.hosts_with_timeout(query);
+    for (subject, slow) in [
+        ("PgBouncer", cluster.hosts_with_timeout(pgbouncer::status::PROGRAM)),
+        ("the backup repository", access::unexplained_timeouts(cluster)),
+    ] {
         section.findings.unknown.extend(
             (!slow.is_empty()).then(|| format!("the query of {subject} on {} timed out", slow.join(", "))),
         );

@@ -1,5 +1,6 @@
 //! Tests whether a node could use the repository. A replica otherwise first tries that when it is promoted.
 
+use super::STATUS_COMMAND;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::facts::Needs;
@@ -12,6 +13,16 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if host.has("backup") && inventory.has_built_in("backup") {
         needs.add_perl_query(PROGRAM, &[inventory.cluster.name.to_string()]);
     }
+}
+
+/// Returns the hosts whose test timed out, unless the repository is already reported as unreachable.
+pub(crate) fn unexplained_timeouts<'a>(cluster: &StatusContext<'a>) -> Vec<&'a str> {
+    let mut reports =
+        cluster.hosts.iter().filter_map(|host| cluster.query_output(&host.name, STATUS_COMMAND));
+    if reports.any(|report| report.contains("cannot be read: the repository is unreachable")) {
+        return Vec::new();
+    }
+    cluster.hosts_with_timeout(PROGRAM)
 }
 
 pub(crate) fn problem(cluster: &StatusContext<'_>, host: &str) -> Option<String> {
