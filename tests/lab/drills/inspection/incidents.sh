@@ -127,7 +127,7 @@ bad_release() {
 stop_replication() { lab sh "$victim" 'pkill -STOP -f "^postgres: .*walsender"'; }
 
 lost_commits() {
-    local count
+    local count directory
     for count in 7 120 1000; do
         start_incident
         stop_client
@@ -139,7 +139,9 @@ lost_commits() {
         is_healthy
         hacluster why --since "$since" || :
         has_incident ".promotions[0].lost_commits | .transactions == $count and .wal.tables == {\"shop.public.payments\": $count}"
-        prints 1 COMMIT lab sh "$victim" "/usr/lib/postgresql/17/bin/pg_waldump -r Transaction $(jq -r '.[0].promotions[0].lost_commits.wal.directory' last.json)/*"
+        directory=$(jq -r '.[0].promotions[0].lost_commits.wal.directory' last.json)
+        # pg_waldump takes the first and the last file.
+        prints 1 COMMIT lab sh "$victim" "/usr/lib/postgresql/17/bin/pg_waldump -r Transaction \$(ls $directory/* | sed -n '1p; \$p')"
         echo "$count of $count lost on $victim" >&3
     done
 }
