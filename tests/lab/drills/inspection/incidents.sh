@@ -173,7 +173,8 @@ reinit() {
     lab kill "$victim"
     eventually sql -c 'select 1'
     lab boot "$victim"
-    eventually prints 0 running lab sh "$victim" "patronictl list | grep $victim"
+    # Without a rewind, PostgreSQL refuses to start once it has replayed WAL beyond the fork.
+    eventually lab sh "$victim" "patronictl list | grep -E '$victim.*(running|start failed)'"
     hacluster reinit "$victim" --auto-approve
     lab sh "$victim" chmod +x /usr/local/sbin/hacluster-pg-rewind
     has_incident '.promotions[0].lost_commits.wal.transactions == 1'
