@@ -265,7 +265,8 @@ alertmanager_alerts() {
 }
 
 ntfy_messages() { curl -qfsS 'http://192.168.15.50:2586/alerts/json?poll=1'; }
-has_ntfy_message() { [[ -n $(ntfy_messages) ]]; }
+# Alerts of earlier phases reach the new receiver too.
+has_ntfy_message() { ntfy_messages | jq -es 'any(.title | endswith("LargeGroup"))'; }
 
 # Sends a group of 40 long alerts to the real ntfy.
 large_group() {
@@ -279,6 +280,7 @@ large_group() {
         annotations: {summary: ("s" * 300), impact: ("i" * 2000), command: "hacluster status"}
     }]')"
     within 60 has_ntfy_message
+    ntfy_messages | jq -c '[.title, .priority, .message[-40:]]'
     ntfy_messages | jq -es 'any(.priority == 4 and (.message | endswith("And 30 more.")))' >/dev/null
     report "ntfy accepted a group of 40 alerts"
 }
