@@ -1,4 +1,4 @@
-# Timing helpers: timed runs of a command, medians, ratios and the table of targets.
+# Timing helpers: timed runs of a command, medians, ratios and the table of budgets.
 # shellcheck shell=bash disable=SC2154 # variables are shared between the sourced files
 
 # measure NAME COMMAND...: runs a command once. Appends its duration to times/NAME, except in a
@@ -55,11 +55,11 @@ shown() { awk -v n="$1" -v d="${2:-2}" 'BEGIN { printf "%.*f", d, n }'; }
 seconds() { awk -v n="$1" 'BEGIN { printf n < 1 ? "%.3f s" : n < 10 ? "%.2f s" : "%.1f s", n }'; }
 times() { awk -v n="$1" 'BEGIN { printf n < 10 ? "%.2f ×" : "%.0f ×", n }'; }
 
-# target WHAT LIMIT FOUND DIGITS UNIT: appends a row to the table of targets.
-target() {
+# budget WHAT LIMIT FOUND DIGITS UNIT: appends a row to the table of budgets.
+budget() {
     local what=$1 limit=$2 found=$3 digits=$4 unit=$5
     awk -v w="$what" -v l="$limit" -v f="$found" -v d="$digits" -v u="$unit" 'BEGIN {
         verdict = f <= l ? "met" : sprintf("missed by %.0f %%", (f / l - 1) * 100)
         printf "| %s | ≤ %s%s | %.*f%s | %s |\n", w, l, u, d, f, u, verdict
-    }' >>"$OUT/targets"
+    }' >>"$OUT/budgets"
 }

@@ -9,7 +9,7 @@ COUNTS=(4 16 64)
 STEPS=(44 440)
 MANY=(256 1000)
 
-BINARY=${HACLUSTER_BENCH_BINARY:-$ROOT/target/published/hacluster}
+BINARY=${HACLUSTER_BENCH_BINARY:-$ROOT/target/release/hacluster}
 # hac DIR COMMAND...: runs hacluster on the inventory in DIR, inside the lab's network.
 hac() {
     local dir=$1
