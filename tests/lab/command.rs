@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::{LazyLock, Mutex};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
@@ -121,8 +121,8 @@ impl TimedCommand {
         self.command.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = self.command.spawn().map_err(|e| format!("`{}`: {e}", self.command_line))?;
         with_running_pids(|pids| pids.insert(child.id()));
-        let stdout = read_in_background(child.stdout.take());
-        let stderr = read_in_background(child.stderr.take());
+        let stdout = Capture::start(child.stdout.take());
+        let stderr = Capture::start(child.stderr.take());
         if let (Some(text), Some(mut pipe)) = (self.stdin, child.stdin.take()) {
             // The command may exit without reading all of its input; its exit status reports any
             // failure.
@@ -161,8 +161,8 @@ pub struct RunningCommand {
     command_line: String,
     limit: Duration,
     start: Instant,
-    stdout: thread::JoinHandle<String>,
-    stderr: thread::JoinHandle<String>,
+    stdout: Capture,
+    stderr: Capture,
 }
 
 impl RunningCommand {
@@ -197,24 +197,44 @@ impl RunningCommand {
         };
         let took = self.start.elapsed();
         drop(self.child);
-        let text = |stream: thread::JoinHandle<String>| stream.join().unwrap_or_default();
-        let (stdout, stderr) = (text(self.stdout), text(self.stderr));
+        // The background jobs of a failed script can keep its output open indefinitely.
+        let deadline = if status == 0 { deadline } else { Instant::now() + Duration::from_secs(5) };
+        let (stdout, stderr) = (self.stdout.finish(deadline), self.stderr.finish(deadline));
         Ok(Output { command_line: self.command_line, status, stdout, stderr, took })
     }
 }
 
-fn read_in_background(pipe: Option<impl std::io::Read + Send + 'static>) -> thread::JoinHandle<String> {
-    thread::spawn(move || {
-        let mut bytes = Vec::new();
-        if let Some(mut pipe) = pipe {
-            let _ = pipe.by_ref().read_to_end(&mut bytes);
+/// An output stream of a command, which a thread reads.
+#[derive(Debug)]
+struct Capture {
+    bytes: Arc<Mutex<Vec<u8>>>,
+    reader: thread::JoinHandle<()>,
+}
+
+impl Capture {
+    fn start(pipe: Option<impl std::io::Read + Send + 'static>) -> Self {
+        let bytes = Arc::<Mutex<Vec<u8>>>::default();
+        let shared = Arc::clone(&bytes);
+        let reader = thread::spawn(move || {
+            let (Some(mut pipe), mut buffer) = (pipe, [0; 8192]) else { return };
+            while let Ok(length @ 1..) = pipe.read(&mut buffer) {
+                shared.lock().unwrap_or_else(PoisonError::into_inner).extend(&buffer[..length]);
+            }
+        });
+        Self { bytes, reader }
+    }
+
+    /// Returns the whole output, or what has arrived by the deadline.
+    fn finish(self, deadline: Instant) -> String {
+        while !self.reader.is_finished() && Instant::now() < deadline {
+            thread::sleep(Duration::from_millis(2));
         }
-        String::from_utf8_lossy(&bytes).into_owned()
-    })
+        String::from_utf8_lossy(&self.bytes.lock().unwrap_or_else(PoisonError::into_inner)).into_owned()
+    }
 }
 
 fn with_running_pids<T>(change: impl FnOnce(&mut BTreeSet<u32>) -> T) {
-    change(&mut RUNNING_PIDS.lock().unwrap_or_else(std::sync::PoisonError::into_inner));
+    change(&mut RUNNING_PIDS.lock().unwrap_or_else(PoisonError::into_inner));
 }
 
 pub fn signal(name: &str, pid: u32) -> Result {
