@@ -175,12 +175,13 @@ lost_standby() {
     [[ $(releases) == 0 ]]
 }
 
-# Disturbs one standby after its rule, after its vote, and after the release.
+# Disturbs one standby after its rule, after its vote, and after the release. A standby that accepted a failsafe request
+# in the previous round does not query the other standby, but follows it.
 disturbed_agents() {
     local action step script
     for action in 'systemctl kill -s KILL patroni-fence' 'systemctl restart nftables'; do
         for step in 'nft list tables | grep -q fence' 'journalctl -qu patroni-fence --since -2s | grep -q unreachable' \
-            'journalctl -qu patroni --since -2s | grep -q Got.response'; do
+            'journalctl -qu patroni --since -2s | grep -q -e Got.response -e primary_conninfo..changed'; do
             find_roles
             script="timeout 40 sh -c 'until $step; do sleep 0.03; done'; $action"
             fail_over "lab isolate $primary; on ${standbys[0]} ${script@Q}" 'lab isolate off' '.downtime <= 31'
