@@ -2,6 +2,7 @@
 
 mod keeper;
 mod leader;
+mod start_guard;
 
 use hacluster::facts::{Facts, Needs, View, parse_facts};
 use hacluster::playbook::resource::{Change, Kind};
