@@ -15,19 +15,32 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     }
 }
 
-/// Returns the hosts whose test timed out, unless the repository is already reported as unreachable.
+/// Returns the hosts whose test timed out, unless the repository is already reported as unreachable or stopped.
 pub(crate) fn unexplained_timeouts<'a>(cluster: &StatusContext<'a>) -> Vec<&'a str> {
     let mut reports =
         cluster.hosts.iter().filter_map(|host| cluster.query_output(&host.name, STATUS_COMMAND));
-    if reports.any(|report| report.contains("cannot be read: the repository is unreachable")) {
+    let is_unreachable =
+        reports.any(|report| report.contains("cannot be read: the repository is unreachable"));
+    if is_unreachable || is_server_stopped(cluster) {
         return Vec::new();
     }
     cluster.hosts_with_timeout(PROGRAM)
 }
 
+/// pgBackRest retries a refused connection, so a stopped server looks like a slow one to the other nodes.
+fn is_server_stopped(cluster: &StatusContext<'_>) -> bool {
+    let facts = repository_host(cluster).and_then(|host| cluster.facts.get(host));
+    let unit = facts.and_then(|facts| facts.units.get("pgbackrest.service")?.present());
+    unit.is_some_and(|unit| unit.active != "active")
+}
+
+fn repository_host<'a>(cluster: &StatusContext<'a>) -> Option<&'a str> {
+    cluster.inventory.setting("backup.host")?.as_str()
+}
+
 pub(crate) fn problem(cluster: &StatusContext<'_>, host: &str) -> Option<String> {
     let exec = format!("{HACLUSTER} exec --on {host} --");
-    let keeper = cluster.inventory.setting("backup.host").and_then(|name| name.as_str());
+    let keeper = repository_host(cluster);
     Some(match cluster.query_output(host, PROGRAM)?.trim().split_once(' ')? {
         ("unwritable", path) => {
             format!("pgBackRest on {host} cannot write to {path}; run `{exec} chown -R postgres: {path}`")
