@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::status::{member_status, observed, three_node_workspace};
+use super::load_workspace;
+use super::status::{INVENTORY, member_status, observed, three_node_workspace};
+use crate::component::pgbackrest::status::access;
 use crate::connection::peer_probe;
 use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::patroni::{self, PatroniEndpoint, PatroniFact};
 use crate::facts::services::peers::PeerFact;
-use crate::facts::{Fact, Needs};
+use crate::facts::{Fact, Needs, UnitFact};
 use crate::health::{build_status, complete_status, observe_with_retry, timed_out_checks};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
@@ -244,5 +246,26 @@ fn the_port_of_a_stalled_primary_is_unknown() {
         let found = with_failed_requests(stalled, 28);
         let status = complete_status(&three_node_workspace(), &found, vec![endpoint.clone()]);
         assert_eq!(status.json()["state"], state);
+    }
+}
+
+#[test]
+fn a_stopped_repository_server_explains_the_timeouts_of_its_clients() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("cluster.toml");
+    std::fs::write(&file, format!("{INVENTORY}[backup]\nhost = \"n3\"\n")).unwrap();
+    let workspace = load_workspace(file);
+    for (state, is_unknown) in [("active", true), ("inactive", false), ("failed", false)] {
+        let found = observed(|all, _| {
+            let mut needs = Needs::default();
+            access::add_needs(&workspace.inventory, &workspace.hosts[0], &mut needs);
+            let timeouts = needs.queries.into_iter().map(|query| (query, 124));
+            all.get_mut("n1").unwrap().query_statuses.extend(timeouts);
+            let unit = Fact::Present(UnitFact { active: state.to_owned(), ..UnitFact::default() });
+            all.get_mut("n3").unwrap().units.insert("pgbackrest.service".to_owned(), unit);
+        });
+        let unknown = build_status(&workspace, &found).unknown;
+        let timeout = "the query of the backup repository on n1 timed out".to_owned();
+        assert_eq!(unknown.contains(&timeout), is_unknown, "{state}: {unknown:?}");
     }
 }
