@@ -31,7 +31,9 @@ pub(crate) fn unexplained_timeouts<'a>(cluster: &StatusContext<'a>) -> Vec<&'a s
 fn is_server_stopped(cluster: &StatusContext<'_>) -> bool {
     let facts = repository_host(cluster).and_then(|host| cluster.facts.get(host));
     let unit = facts.and_then(|facts| facts.units.get("pgbackrest.service")?.present());
-    unit.is_some_and(|unit| unit.active != "active")
+    let has_server =
+        cluster.inventory.setting("backup.repository").and_then(|kind| kind.as_str()) == Some("tls");
+    has_server && unit.is_some_and(|unit| unit.active != "active")
 }
 
 fn repository_host<'a>(cluster: &StatusContext<'a>) -> Option<&'a str> {
