@@ -3,6 +3,7 @@
 use super::STATUS_COMMAND;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
+use crate::component::pgbackrest::operations::repository::repository_host;
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
 use crate::report::section::StatusContext;
@@ -29,20 +30,14 @@ pub(crate) fn unexplained_timeouts<'a>(cluster: &StatusContext<'a>) -> Vec<&'a s
 
 /// pgBackRest retries a refused connection, so a stopped server looks like a slow one to the other nodes.
 fn is_server_stopped(cluster: &StatusContext<'_>) -> bool {
-    let facts = repository_host(cluster).and_then(|host| cluster.facts.get(host));
+    let facts = repository_host(cluster.inventory).and_then(|host| cluster.facts.get(&host));
     let unit = facts.and_then(|facts| facts.units.get("pgbackrest.service")?.present());
-    let has_server =
-        cluster.inventory.setting("backup.repository").and_then(|kind| kind.as_str()) == Some("tls");
-    has_server && unit.is_some_and(|unit| unit.active != "active")
-}
-
-fn repository_host<'a>(cluster: &StatusContext<'a>) -> Option<&'a str> {
-    cluster.inventory.setting("backup.host")?.as_str()
+    unit.is_some_and(|unit| unit.active != "active")
 }
 
 pub(crate) fn problem(cluster: &StatusContext<'_>, host: &str) -> Option<String> {
     let exec = format!("{HACLUSTER} exec --on {host} --");
-    let keeper = repository_host(cluster);
+    let keeper = cluster.inventory.setting("backup.host").and_then(|name| name.as_str());
     Some(match cluster.query_output(host, PROGRAM)?.trim().split_once(' ')? {
         ("unwritable", path) => {
             format!("pgBackRest on {host} cannot write to {path}; run `{exec} chown -R postgres: {path}`")
