@@ -35,6 +35,19 @@ is_archived_placeholder() {
         rm pg_wal/archived-history
 }
 
+# Before Patroni recovers or rewinds a former primary, it runs this command for every waiting segment, with an absolute
+# path, and continues after a failure. An unreachable repository must not delay each of them.
+push_for_patroni() {
+    failure=/run/postgresql/.archive-unreachable
+    [ -z "$(find $failure -mmin -1 2>/dev/null)" ] || return 1
+    start=$(date +%s)
+    timeout --foreground 60 pgbackrest --stanza="$stanza" --io-timeout=5 --no-archive-async archive-push "$file" && return
+    # A quick failure concerns only this segment.
+    [ $(($(date +%s) - start)) -lt 3 ] || touch $failure
+    return 1
+}
+
+case $file in /*) push_for_patroni; exit ;; esac
 ! is_shutdown_overdue || exit 1
 ! is_archived_placeholder || exit 0
 # The asynchronous process would push every waiting file, including a placeholder.

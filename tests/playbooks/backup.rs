@@ -381,10 +381,10 @@ fn run_archive_command(data: &std::path::Path, pgbackrest: &str, file: &str) -> 
     fs::write(data.join("pgbackrest"), format!("#!/bin/sh\n{pgbackrest}")).unwrap();
     fs::set_permissions(data.join("pgbackrest"), fs::Permissions::from_mode(0o755)).unwrap();
     let path = format!("{}:{}", data.display(), std::env::var("PATH").unwrap());
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/templates/backup/archive-push.sh");
+    let script = include_str!("../../templates/backup/archive-push.sh").replace("/run/postgresql/", "./");
     let mut command = Command::new("timeout");
     command
-        .args(["60", "sh", script, "cold", file])
+        .args(["60", "sh", "-c", &script, "archive-push", "cold", file])
         .env("PATH", path)
         .current_dir(data)
         .status()
@@ -401,6 +401,20 @@ fn archiving_gives_up_only_when_a_shutdown_is_overdue() {
     assert_eq!(run_archive_command(data.path(), &format!("{} 2", hangs("ready   ")), "pg_wal/A"), Some(0));
     assert_eq!(run_archive_command(data.path(), &format!("{} 600", hangs("stopping")), "pg_wal/A"), Some(1));
     assert_eq!(run_archive_command(data.path(), "exit 0", "pg_wal/A"), Some(1));
+}
+
+/// Patroni passes an absolute path, and PostgreSQL a relative one.
+#[test]
+fn a_former_primary_waits_for_an_unreachable_repository_only_once() {
+    let data = tempfile::tempdir().unwrap();
+    let succeeds = "sleep 0.1";
+    assert_eq!(run_archive_command(data.path(), "sleep 3; exit 49", "/data/pg_wal/A"), Some(1));
+    assert_eq!(run_archive_command(data.path(), succeeds, "/data/pg_wal/B"), Some(1));
+    assert_eq!(run_archive_command(data.path(), succeeds, "pg_wal/B"), Some(0));
+    let marker = fs::File::open(data.path().join(".archive-unreachable")).unwrap();
+    marker.set_modified(std::time::UNIX_EPOCH).unwrap();
+    assert_eq!(run_archive_command(data.path(), "exit 45", "/data/pg_wal/B"), Some(1));
+    assert_eq!(run_archive_command(data.path(), succeeds, "/data/pg_wal/C"), Some(0));
 }
 
 #[test]

@@ -37,6 +37,22 @@ rejoin_from_archive() {
     done
 }
 
+# Patroni tries to archive each waiting segment of a former primary before it starts PostgreSQL.
+rejoin_with_waiting_wal() {
+    local node
+    node=$(primary)
+    on nas 'systemctl stop pgbackrest'
+    sql_on "$node" "$(printf 'insert into rows default values; select pg_switch_wal();%.0s' {1..6})" >/dev/null
+    lab kill "$node"
+    eventually sql 'insert into rows default values'
+    lab boot "$node"
+    eventually prints 0 3 sql 'select count(*) from pg_stat_replication'
+    prints 0 'Failed to archive WAL segment' on "$node" 'journalctl -b -u patroni'
+    on nas 'systemctl start pgbackrest'
+    is_healthy
+    eventually has_all_rows
+}
+
 # The replica has replayed a commit that the next primary lacks, which its control file does not show.
 diverged_replica() {
     make_primary node1

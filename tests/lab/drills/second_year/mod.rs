@@ -25,7 +25,12 @@ pub const DRILLS: &[Drill] = &[
     drill(
         "members-return",
         "members rejoin from the archive or a slot; apply replaces old etcd data",
-        |stage| run(stage, "rejoin_from_archive diverged_replica old_etcd_data rejoin_without_archive"),
+        |stage| {
+            run(
+                stage,
+                "rejoin_from_archive rejoin_with_waiting_wal diverged_replica old_etcd_data rejoin_without_archive",
+            )
+        },
     ),
     drill(
         "short-lived-primaries",
