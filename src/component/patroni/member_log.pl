@@ -6,6 +6,8 @@ open my $journal, '-|', qw(journalctl -q -o cat -u patroni.service --since -5min
 my ($status, $error);
 for (<$journal>) {
     $status = $1 if /pre_promote script .* exited with (-?\d+)$/;
+    # Patroni replaces a slot that has lost its WAL. The slot's brief absence must not hide the cause.
+    next if /replication slot "\w+" does not exist/ && $error =~ /has already been removed|can no longer access/;
     $error = $1 if /(?:FATAL|PANIC):  (?!the database system|terminating|password auth|no pg_hba)(.{1,300})/;
     $error = $1 if /(?:CRITICAL: |ERROR: (?=Failed to rewind)|^(?:Permission|OS)Error: |LOG:  (?=restored log file))(.{1,300})/;
 }

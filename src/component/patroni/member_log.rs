@@ -73,4 +73,22 @@ mod tests {
         assert_eq!(describe("n1", "failed /etc/hook 1\n", true), None);
         assert_eq!(describe("n1", "", false), None);
     }
+
+    /// Returns the error that the program finds in a journal with these fatal errors.
+    fn reported_error(errors: &[&str]) -> String {
+        let program = PROGRAM.replace("/etc/patroni/config.yml", "/dev/null").replace(
+            "qw(journalctl -q -o cat -u patroni.service --since -5min -n 200)",
+            r"'printf', 'FATAL:  %s\n', @ARGV",
+        );
+        let output = std::process::Command::new("perl").args(["-e", &program]).args(errors).output().unwrap();
+        String::from_utf8(output.stdout).unwrap().trim().to_owned()
+    }
+
+    #[test]
+    fn a_slot_that_is_being_replaced_does_not_hide_the_removed_wal() {
+        let removed = "requested WAL segment 00000007000000000000005A has already been removed";
+        let missing = "replication slot \"n2\" does not exist";
+        assert_eq!(reported_error(&[removed, missing, missing]), removed);
+        assert_eq!(reported_error(&["could not connect", missing]), missing);
+    }
 }
