@@ -27,7 +27,7 @@ class Mailbox:
     async def handle_DATA(self, _server, session, envelope):
         message = email.message_from_bytes(envelope.content, policy=email.policy.default)
         text = message.get_body(("plain",)).get_content()
-        record("mail", subject=message["Subject"], text=text, hello=session.host_name)
+        record("mail", sender=session.peer[0], subject=message["Subject"], text=text, hello=session.host_name)
         return "250 OK"
 
 
@@ -38,7 +38,8 @@ class Webhooks(BaseHTTPRequestHandler):
     def do_POST(self):
         name = self.path.split("?")[0].split("/")[1]
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        record(name, path=self.path, authorization=self.headers["Authorization"], body=body)
+        sender = self.client_address[0]
+        record(name, sender=sender, path=self.path, authorization=self.headers["Authorization"], body=body)
         self.respond(RESPONSES.get(name, "{}"))
 
     def respond(self, text):

@@ -39,14 +39,15 @@ has_received() { [[ $(wc -l <mail.log) -ge $1 && $(wc -l <webhook.log) -ge $1 ]]
 
 # expect_messages [TITLE...]: compares the messages since the previous call with the titles.
 expect_messages() {
-    local expected mails hooks
+    local expected mails hooks deliveries
     expected=$(printf '%s\n' "$@")
     mails=$(jq -r '.subject | sub("^\\[watched\\] "; "") | sub("^(CRITICAL|WARNING|NOTICE)"; "FIRING")' mail.log)
     hooks=$(jq -r '.body | (.status | ascii_upcase) + ": " + .commonLabels.alertname
         + (if .commonLabels.node then " on " + .commonLabels.node else "" end)' webhook.log)
+    deliveries=$(jq -r '"\(.time | strftime("%T")) \(input_filename) from \(.sender)"' mail.log webhook.log)
     forget_messages
     [[ $mails == "$expected" && $hooks == "$expected" ]] && return
-    printf 'expected:\n%s\nmail:\n%s\nwebhook:\n%s\n' "$expected" "$mails" "$hooks" >&2
+    printf 'expected:\n%s\nmail:\n%s\nwebhook:\n%s\ndeliveries:\n%s\n' "$expected" "$mails" "$hooks" "$deliveries" >&2
     return 1
 }
 
