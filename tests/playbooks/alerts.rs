@@ -266,6 +266,26 @@ fn a_threshold_from_the_inventory_replaces_the_default() {
     assert_eq!(mismatch(&rules, &cases().alert["DiskAlmostFull"].fires, 600, &[]), None);
 }
 
+#[test]
+fn only_its_own_prometheus_tells_an_alertmanager_that_its_node_is_down() {
+    let mut document = base_inventory();
+    set_value(&mut document, "monitoring.hosts", &vec!["node1", "node2"].into());
+    let cluster =
+        Cluster::from_inventory(inventory::parse("cluster.toml", document.to_string().as_bytes()).unwrap());
+    for (node, expected) in
+        [("node1", [None, Some("NodeDown;node2")]), ("node2", [Some("NodeDown;node1"), None])]
+    {
+        let text = cluster.file_text(&format!("{node}/file:/etc/hacluster-monitoring/prometheus.yml"));
+        let (alerting, _) = text.split_once("scrape_configs:").unwrap();
+        let dropped: Vec<Option<&str>> = alerting
+            .split("- scheme:")
+            .skip(1)
+            .map(|alertmanager| alertmanager.split_once("action: drop")?.1.split('"').nth(1))
+            .collect();
+        assert_eq!(dropped, expected, "{alerting}");
+    }
+}
+
 const PAGE_HEADER: &str = "# Alert reference
 
 This page is generated from the playbooks. It lists the built-in alerts of [`[monitoring]`](../guides/monitoring.md).

@@ -42,7 +42,7 @@ pub(crate) struct AlertList {
 
 impl AlertList {
     /// Returns the list of the first node whose Alertmanager responded. Each Alertmanager receives the alerts
-    /// of every Prometheus.
+    /// of every Prometheus, except that it receives `NodeDown` for its own node only from that node.
     pub(crate) fn from_facts(facts: &BTreeMap<String, Facts>) -> Option<Self> {
         let query = list_query();
         facts
