@@ -17,6 +17,7 @@ install -d -o postgres -g postgres /var/lib/postgresql/17
 files
 [ -e /usr/sbin/policy-rc.d ] || ln -s /usr/local/sbin/hacluster-policy-rc.d /usr/sbin/policy-rc.d
 systemctl daemon-reload
+systemctl --quiet enable hacluster-hosts
 # A container can set only the net.* parameters.
 sysctl -q --system || true
 systemctl restart chrony
