@@ -307,6 +307,20 @@ fn a_migration_holds_back_only_the_applications_of_its_database() {
 }
 
 #[test]
+fn a_failed_release_holds_back_only_the_workers_with_its_image() {
+    let worker = |name, image| format!("[[app]]\nname = '{name}'\nimage = '{image}'\nworker = true\n");
+    let cluster = cluster(DOCKER, &(worker("tasks", "a/b:1") + &worker("mail", "a/mail:1")));
+    let release = |scope| {
+        cluster.resources.iter().find(|one| one.step == "release" && one.scope() == Some(scope)).unwrap()
+    };
+    assert_eq!(
+        ["app-tasks", "app-mail"].map(|scope| release("app-web").holds_back(release(scope))),
+        [true, false]
+    );
+    assert!(!release("app-tasks").holds_back(release("app-web")));
+}
+
+#[test]
 fn a_mistake_in_a_configuration_file_is_reported_with_its_line() {
     use crate::overrides::{problems, write};
     for runtime in [DOCKER, KUBERNETES] {

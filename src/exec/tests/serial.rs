@@ -291,3 +291,16 @@ fn a_failure_skips_only_the_steps_of_its_scope() {
     assert_eq!(skipped_after("n1/app", SCOPED), ["n1/job-a", "n1/job-b"]);
     assert_eq!(skipped_after("n1/app-a", &SCOPED.replace("scope =", "# scope =")).len(), 6);
 }
+
+#[test]
+fn a_serial_item_runs_before_those_that_it_holds_back() {
+    let scopes =
+        |scopes: &str| SCOPED.replace("serial = true", &format!("serial = true\nscope = '{scopes}'"));
+    let b_holds_back_a = scopes("{{ it }} a");
+    assert_eq!(
+        skipped_after("n1/app-b", &b_holds_back_a),
+        ["n1/app-a", "n1/job-a", "n1/job-b", "n2/app-a", "n2/app-b", "n2/job-a", "n2/job-b"]
+    );
+    // Items that name each other have no order.
+    assert!(!skipped_after("n1/app-b", &scopes("{{ it }} a b")).contains(&"n1/app-a".to_owned()));
+}

@@ -18,6 +18,7 @@ pub(super) fn build_dag(resources: &[Resource], playbooks: &[Playbook]) -> Dag {
     builder.add_gate_edges();
     builder.add_playbook_edges();
     builder.add_step_edges();
+    builder.add_held_back_edges();
     builder.add_implicit_edges();
     builder.add_removal_edges();
     builder.dag
@@ -240,6 +241,23 @@ impl<'a> GraphBuilder<'a> {
                         || resource.is_independent_of(other);
                     let (from, to) = if why == NOTIFY { (this, that) } else { (that, this) };
                     self.add_edge(from, to, why, soft);
+                }
+            }
+        }
+    }
+
+    /// Orders the items of each `serial` step, so that an item runs on all hosts before those that it holds back.
+    /// An edge from another host is soft, because that host may be unreachable. A failure there cancels the waiting items.
+    fn add_held_back_edges(&mut self) {
+        let scoped =
+            self.desired_resources().filter(|(_, resource)| resource.serial && resource.scope().is_some());
+        let scoped: Vec<_> = scoped.collect();
+        for (index, first) in scoped.iter().filter(|(_, resource)| resource.other_scopes().next().is_some()) {
+            for (other, later) in &scoped {
+                let is_same_step = first.playbook == later.playbook && first.step == later.step;
+                if is_same_step && first.holds_back(later) && !later.holds_back(first) {
+                    let (from, to) = (self.nodes[*index], self.nodes[*other]);
+                    self.add_edge(from, to, "held back by that item's scopes", first.hosts != later.hosts);
                 }
             }
         }

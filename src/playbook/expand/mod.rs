@@ -121,6 +121,16 @@ impl Resource {
         self.scopes.split_whitespace().next()
     }
 
+    /// Returns the scopes that the resource names after its own.
+    pub fn other_scopes(&self) -> impl Iterator<Item = &str> {
+        self.scopes.split_whitespace().skip(1)
+    }
+
+    /// Returns whether `other` belongs to one of this resource's other scopes.
+    pub fn holds_back(&self, other: &Self) -> bool {
+        self.other_scopes().any(|scope| other.scope() == Some(scope))
+    }
+
     /// Returns whether both resources have scopes and share none, so that one may proceed after the other has failed.
     pub fn is_independent_of(&self, other: &Self) -> bool {
         let is_shared = |own| other.scopes.split_whitespace().any(|theirs| theirs == own);

@@ -108,6 +108,7 @@ bad_releases() {
     edit shop/shop.py 'cache.set(' 'cache.missing('
     prints 1 'keeps running' hacluster app deploy shop --auto-approve
     prints 0 failed hacluster app releases shop
+    prints 0 'cache.set(' hacluster app exec tasks -- cat shop.py
     cp good.py shop/shop.py
     echo 'RUN echo no such package && false' >>shop/Dockerfile
     prints 1 'no such package' apply
