@@ -122,4 +122,24 @@ mod tests {
             assert_eq!(redacted(expected), expected, "redaction is idempotent");
         }
     }
+
+    #[test]
+    fn base64_padding_in_certificates_and_public_keys_is_not_an_assignment() {
+        let key = "q3Rk7Lw0mZ8yVb2Nc5Tj1Hd9Xf4Ga6Ue+Ys/Bo0CiPw=";
+        let mut texts = vec![
+            format!("peer = {{ public_key = \"{key}\", name = \"laptop\" }}"),
+            format!("keys = [\"ecdsa-sha2-nistp256 {key} deploy@laptop\"]"),
+        ];
+        for last_line in ["Pw==", "YQ+hQPFPWdQgoBYiFbLE=", "h3fraKVEpWs+Im3osdVebK3RYGAxdaICPw=="] {
+            for newline in ["\n", "\r\n", "\n  ", "\\n", "\\r\\n"] {
+                let lines = ["-----BEGIN CERTIFICATE-----", "MIIB", last_line, "-----END CERTIFICATE-----"];
+                texts.push(format!("ca = \"\"\"{}\"\"\"", lines.join(newline)));
+            }
+        }
+        for text in texts {
+            assert_eq!(redact(&text), (text.clone(), Vec::new()));
+            let (redacted, found) = redact(&format!("{text}\npw=\"hunter2\""));
+            assert_eq!((redacted, found.len()), (format!("{text}\npw=\"*******\""), 1));
+        }
+    }
 }

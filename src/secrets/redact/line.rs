@@ -7,6 +7,8 @@ use crate::secrets::bcrypt;
 
 /// Values that reveal nothing and need no redaction.
 const TRIVIAL_VALUES: &[&str] = &["", "true", "false", "null", "~", "none", "yes", "no", "[]", "{}"];
+/// The length of a 256-bit key in base64, without its padding.
+const MIN_KEY_LENGTH: usize = 43;
 
 /// Returns the byte range of the first part of `line` that looks like a secret.
 pub fn find_secret_span(line: &str) -> Option<Range<usize>> {
@@ -33,6 +35,9 @@ fn find_assignment(line: &str) -> Option<(usize, usize)> {
         if after.starts_with("//") || !is_secret_name(name) || is_harmless_value(after) {
             continue;
         }
+        if sign == "=" && is_base64_padding(line, at) {
+            continue;
+        }
         // After `=`, a `>` is part of `=>`. After `:`, it starts a YAML block scalar and must be
         // kept.
         let value = if sign == "=" { after.trim_start_matches('>') } else { after };
@@ -40,6 +45,18 @@ fn find_assignment(line: &str) -> Option<(usize, usize)> {
         return Some((start, line.len()));
     }
     None
+}
+
+/// Returns whether the `=` at `at` ends a PEM block or a base64-encoded key, whose last letters can spell a
+/// name such as `pw` by chance.
+pub(super) fn is_base64_padding(text: &str, at: usize) -> bool {
+    let is_base64 = |c: char| c.is_ascii_alphanumeric() || ['+', '/'].contains(&c);
+    let word = &text[text[..at].trim_end_matches(is_base64).len()..at];
+    let rest = text[at..].trim_start_matches('=');
+    let next_line = rest.trim_start_matches("\\r").trim_start_matches("\\n").trim_start();
+    let is_mixed_case = word.contains(char::is_uppercase) && word.contains(char::is_lowercase);
+    next_line.starts_with("-----END ")
+        || (word.len() >= MIN_KEY_LENGTH && is_mixed_case && !rest.starts_with(is_base64))
 }
 
 /// Returns whether `value` is already masked, only refers to a secret by name, or is trivial.

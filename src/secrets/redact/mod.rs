@@ -128,6 +128,8 @@ mod tests {
             "{\"a\": 1, \"pass\": \"hunter2\", \"b\": 2}",
             "log: {\\\"auth_token\\\": \\\"hunter2\\\"}",
             "export RESTIC_PASSWORD=hunter2",
+            "//registry/of/the/team/with/a/very/long/path/password=hunter2",
+            "//registry/of/the/team/with/a/very/long/path/password=\"hunter2\"",
             "auth_pass hunter2",
             "requirepass \"hunter2\"",
             "encryption-key => hunter2",
@@ -182,6 +184,7 @@ mod tests {
             "https://192.168.15.101:2479/health",
             "compass: north",
             "ETCD_INITIAL_CLUSTER_TOKEN=ab12",
+            "ecdsa-sha2-nistp256 q3Rk7Lw0mZ8yVb2Nc5Tj1Hd9Xf4Ga6Ue+Ys/Bo0CiPw= deploy@laptop",
         ];
         for text in shown {
             assert_eq!(redact_text(text), text);

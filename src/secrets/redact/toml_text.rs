@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use super::line::is_base64_padding;
 use super::toml_literal::{string_literals, value_span, without_comment};
 use super::{Redactor, is_secret_name};
 use crate::base::span::line_indices;
@@ -110,7 +111,7 @@ fn find_assignments(
         let other = |(_, c): &(usize, char)| !c.is_alphanumeric() && *c != '_' && *c != '-';
         let key_start = before.char_indices().rev().find(other).map_or(0, |(at, c)| at + c.len_utf8());
         let key = &before[key_start..];
-        if !is_secret_name(key) {
+        if !is_secret_name(key) || is_base64_padding(text, equals) {
             continue;
         }
         let rest = &text[equals + 1..];
