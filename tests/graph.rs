@@ -44,6 +44,8 @@ fn component_graph_renders_in_every_format() {
         "patroni keepalived",
         "node-checker keepalived",
         "postgres timescaledb",
+        "patroni commit-check",
+        "member-recovery commit-check",
         "base leader-placement",
         "pki leader-placement",
         "base node-checker",
@@ -55,7 +57,7 @@ fn component_graph_renders_in_every_format() {
     let mermaid = render("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 nodes, "), "{mermaid}");
     let svg = render("svg");
-    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (12, 16), "{svg}");
+    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (13, 18), "{svg}");
 }
 
 #[test]

@@ -89,6 +89,13 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         .map(parse)
         .collect();
     let HealthFindings { problems, unknown } = &mut section.findings;
+    // The query starts on the primary's local socket, so a postmaster that hangs leaves it without a result.
+    let is_local_timeout = |output: &str| !output.starts_with('@') && output.contains("timeout expired");
+    if cluster.hosts_with_timeout(PROGRAM).contains(&primary)
+        || cluster.query_output(primary, PROGRAM).is_some_and(is_local_timeout)
+    {
+        unknown.push(format!("a new connection to the primary on {primary} timed out"));
+    }
     for (connection, refusal, error) in results.iter().flatten() {
         let remedy = match (*connection, refusal) {
             (_, Refusal::TimedOut) if results.len() == 1 => {

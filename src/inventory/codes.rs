@@ -117,11 +117,11 @@ const CODES: &[(&str, &str)] = &[
     ),
     (
         "HAC-E052",
-        "Settings prevent the configured failover: synchronous mode with an asynchronous NAS, pg_rewind without full page writes, or a required watchdog that is missing.",
+        "Settings prevent the configured failover: a NAS that may be promoted beside synchronous replication without quorum commit, pg_rewind without full page writes, or a required watchdog that is missing.",
     ),
     (
         "HAC-W052",
-        "A replica that lags by more than `postgres.maximum_lag_on_failover` cannot be promoted. The NAS replicates asynchronously, so a low limit can exclude it.",
+        "A replica that lags by more than `postgres.maximum_lag_on_failover` cannot be promoted. Commits need not wait for the NAS, so a low limit can exclude it.",
     ),
     (
         "HAC-E054",

@@ -142,8 +142,15 @@ impl InventoryDraft {
     }
 
     fn postgres(&self) -> String {
-        let head = "\n# Keeps the history for `hacluster why`, `forecast` and `insights`.\n[recorder]\n\
-             \n[postgres]\npreset = \"fast\" # failover speed: see `hacluster explain postgres.preset`\n";
+        // Two servers have no automatic failover, and the primary needs the longer timeouts to continue alone.
+        let preset = if self.all().count() == 2 {
+            ""
+        } else {
+            "preset = \"fast\" # failover speed: see `hacluster explain postgres.preset`\n"
+        };
+        let head = format!(
+            "\n# Keeps the history for `hacluster why`, `forecast` and `insights`.\n[recorder]\n\n[postgres]\n{preset}"
+        );
         if let Some(found) = &self.found {
             return format!("{head}{}", found.text());
         }
@@ -152,12 +159,7 @@ impl InventoryDraft {
         } else {
             format!("version = {}\n", self.postgres)
         };
-        let replication = if self.suits_fast_failover() {
-            "\n# A commit waits for the fastest standby, and a failover takes about five seconds.\n\
-             synchronous = true\nsynchronous_mode = \"quorum\"\nfast_failover = true\n"
-        } else {
-            ""
-        };
+        let replication = self.replication();
         format!(
             "{head}tuning = \"oltp\" # sized for each node: see `hacluster explain tuning`\n\
              watchdog = \"software\" # resets the primary's machine if Patroni hangs\n\
@@ -167,10 +169,22 @@ impl InventoryDraft {
         )
     }
 
-    /// Returns whether quorum commit costs no availability. With one standby, its failure would delay commits. With
-    /// five votes, two nodes could no longer fail at once. Distributions before PostgreSQL 17 lack Patroni 4.
-    fn suits_fast_failover(&self) -> bool {
-        self.machines.len() >= 3 && self.all().count() < 5 && self.nas.is_none() && self.postgres >= 17
+    /// Returns the keys for quorum commit, if that costs no availability. With one standby, its failure would delay
+    /// commits. Distributions before PostgreSQL 17 lack Patroni 4.
+    fn replication(&self) -> String {
+        if self.machines.len() < 3 || self.postgres < 17 {
+            return String::new();
+        }
+        // With five votes, two nodes can fail at once, so a commit must be on three.
+        let (standbys, count) = if self.nas.is_some() || self.all().count() >= 5 {
+            ("two fastest standbys", "synchronous_node_count = 2\n")
+        } else {
+            ("fastest standby", "")
+        };
+        format!(
+            "\n# A commit waits for the {standbys}, and a failover takes seconds.\n\
+             synchronous = true\nsynchronous_mode = \"quorum\"\n{count}fast_failover = true\n"
+        )
     }
 
     /// Renders the nodes so that the number of votes is odd, because an even number adds no fault
@@ -249,7 +263,8 @@ mod tests {
             let read = parse("cluster.toml", draft.text().as_bytes());
             let read = read.unwrap_or_else(|problems| panic!("{}\n{problems:?}", draft.text()));
             assert_eq!(read.votes().total(), votes, "{}", draft.text());
-            assert_eq!(read.postgres.fast_failover, nodes >= 3 && votes == 3, "{}", draft.text());
+            assert_eq!(read.postgres.fast_failover, nodes >= 3, "{}", draft.text());
+            assert_eq!(read.postgres.synchronous_node_count, if votes == 5 { 2 } else { 1 });
             assert!(read.warnings().is_empty(), "{:?}", read.warnings());
         }
     }

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use crate::component::k3s::operations::drain::NodeDrain;
+use crate::component::patroni::synchronous::AWAIT_COPIES;
 use crate::component::{nomad, sentinel};
 use crate::connection::connect;
 use crate::exec::{DetachedStep, HostResults, LockedHosts};
@@ -105,6 +106,10 @@ impl<'a> Outage<'a> {
             } else if let Ok(Some((group, handover))) = health.next_handover(host) {
                 self.move_leader(host, &health, group, &handover).await?;
             } else {
+                if host.has("patroni") && self.workspace.inventory.postgres.synchronous {
+                    let action = "wait for the other synchronous standbys";
+                    self.run_command(name, action, &Script::new(AWAIT_COPIES)).await?;
+                }
                 return Ok(health);
             }
             if started.elapsed() > self.timeout + COMMAND_TIMEOUT {

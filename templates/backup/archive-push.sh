@@ -35,6 +35,16 @@ is_archived_placeholder() {
         rm pg_wal/archived-history
 }
 
+# Succeeds if the segment's timeline ended in it or before it, so that recovery reads a later timeline's copy.
+is_superseded() {
+    segment=${file##*/}
+    case $segment in *.*) return 1 ;; esac
+    for history in pg_wal/????????.history; do :; done
+    end=$(awk -v timeline=$((0x${segment%????????????????})) '$1 == timeline { print $2 }' "$history") && [ -n "$end" ] &&
+        number=${segment#????????} &&
+        [ $(((0x${number%????????} << 32) + (0x${number#????????} + 1) * $(stat -c %s "$file"))) -gt $(((0x${end%/*} << 32) + 0x${end#*/})) ]
+}
+
 # Before Patroni recovers or rewinds a former primary, it runs this command for every waiting segment, with an absolute
 # path, and continues after a failure. An unreachable repository must not delay each of them.
 push_for_patroni() {
@@ -64,7 +74,8 @@ wait $push
 result=$?
 kill $watcher 2>/dev/null
 # Two promotions can end a timeline in the same segment. Recovery reads neither copy of the incomplete file.
-case $result:$file in 45:*.partial) exit 0 ;; esac
+# A former standby also has that file under its plain name, which the former primary may have filled and archived.
+case $result:$file in 45:*.partial) exit 0 ;; 45:*) ! is_superseded || exit 0 ;; esac
 # PostgreSQL takes a status above 125 for a crash of the command.
 [ $result -eq 0 ] || exit $((result > 125 ? 1 : result))
 # The repository can restart just now, as during an apply. A listing that keeps failing must not stop archiving.

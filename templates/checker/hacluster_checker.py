@@ -37,6 +37,7 @@ K3S_TLS = [
 WATCH_SECONDS = 0.78
 # A check that takes this many times its interval has hung, although each of its requests has a timeout.
 HUNG_INTERVALS = 20
+STALLED_SECONDS = 4
 
 # The start time of each check that is running.
 running: dict[str, float] = {}
@@ -226,6 +227,30 @@ class Member:
         return 5
 
 
+class Service:
+    """Restarts a service that does not run at all. Its timers wake an idle one, and a busy one is runnable."""
+
+    def __init__(self, unit: str) -> None:
+        self.unit, self.pid = unit, "0"
+        self.switches: list[str] = []
+        self.stalled_checks = 0
+
+    def check(self) -> float:
+        """Returns the seconds until the next check."""
+        try:
+            threads = [(task / "status").read_text() for task in Path("/proc", self.pid, "task").iterdir()]
+        except OSError:
+            self.pid = execute("systemctl", "show", "-P", "MainPID", self.unit).stdout.strip() or "0"
+            return 1 if self.pid != "0" else 5
+        switches = [line for status in threads for line in status.splitlines() if "ctxt_switches" in line]
+        is_stalled = switches == self.switches and not any("State:\tR" in status for status in threads)
+        self.switches, self.stalled_checks = switches, self.stalled_checks + 1 if is_stalled else 0
+        if self.stalled_checks == STALLED_SECONDS:
+            print(f"killing {self.unit}, which has not run for {STALLED_SECONDS} s", flush=True)
+            execute("systemctl", "kill", "--kill-who=main", "--signal=KILL", self.unit)
+        return 1
+
+
 def is_behind(replica: Json) -> bool:
     """Before Patroni 3.0.4, the state of a streaming replica is `running`."""
     return replica.get("state") == "starting" or (replica.get("state") != "streaming" and replica.get("lag") != 0)
@@ -267,9 +292,9 @@ def serve(name: str, reader: str, check: Callable[[], bool]) -> None:
         os.close(pipe)
 
 
-def repeat(task: Callable[[], float]) -> None:
+def repeat(name: str, task: Callable[[], float]) -> None:
     while True:
-        with supervised(task.__qualname__):
+        with supervised(name):
             pause = task()
         time.sleep(pause)
 
@@ -285,8 +310,10 @@ def main(settings: Json) -> str:
     for name in checks.keys() - settings["vips"]:
         (PIPES / name).unlink(missing_ok=True)
     threads = [threading.Thread(target=serve, args=(name, *checks[name]), daemon=True) for name in settings["vips"]]
+    tasks = {unit: Service(unit).check for unit in settings["services"]}
     if settings["has_replicas"]:
-        threads.append(threading.Thread(target=repeat, args=(Member(settings).check,), daemon=True))
+        tasks["member"] = Member(settings).check
+    threads += [threading.Thread(target=repeat, args=task, daemon=True) for task in tasks.items()]
     for thread in threads:
         thread.start()
     while all(thread.is_alive() for thread in threads):
@@ -294,7 +321,7 @@ def main(settings: Json) -> str:
             if time.monotonic() - started > HUNG_INTERVALS * settings["interval"]:
                 return f"the check {name} does not end"
         notify_systemd(b"READY=1\nWATCHDOG=1")
-        time.sleep(2)
+        time.sleep(1)
     return "a check has crashed"
 
 

@@ -1,8 +1,8 @@
 #!/usr/bin/python3 -I
-"""Managed by hacluster. Releases the leader lock early if no synchronous standby can reach the primary's machine.
+"""Managed by hacluster. Releases the leader lock early if the primary's machine is unreachable or frozen.
 
-The votes and the firewall rule decide only how soon a failover starts. Its safety rests on the transaction in `release`
-and on `patroni-promotion`, which waits until every synchronous standby has detached from the former primary.
+The votes and the firewall rule decide only how soon a failover starts. Its safety rests on the transaction that releases
+the lock, and on `patroni-promotion`, which waits until the former primary can no longer get a commit confirmed.
 
 Argument: the settings file.
 """
@@ -17,17 +17,28 @@ import sys
 import threading
 import time
 from collections import deque
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from http.client import HTTPException
 from pathlib import Path
 
-from hacluster_clients import FENCED_KEY, EtcdKey, PatroniKeys, notify_systemd, patroni_config, voters_of
-from hacluster_node import Failure, Json, capture, exit_on, read_object
+from hacluster_clients import (
+    PATRONI_CA,
+    EtcdKey,
+    PatroniKeys,
+    SyncState,
+    WalActivity,
+    notify_systemd,
+    patroni_config,
+    verifying_tls,
+)
+from hacluster_node import Failure, Json, capture, exit_on, http_request, read_object
 
 PROBE_INTERVAL = 0.25
 ECHO_REQUEST = b"\x08\x00\x8f\x9e\x68\x61\x00\x00"
 ECHO_REPLY = b"\x00\x00\x97\x9e\x68\x61\x00\x00"
 VOTE_SECONDS = 5
-# After this time, the leader lock is about to expire anyway.
+# A member that has been silent for this long is ignored, once etcd shows that it does not hold the leader lock.
 ACTIVE_SECONDS = 30
 NO_RULES = "add table ip hacluster_fence; delete table ip hacluster_fence\n"
 RULES = """table ip hacluster_fence {
@@ -42,6 +53,7 @@ class Peer:
         self.name, self.address, self.port = name, address, port
         # The sum of the intervals without a response. A pause of this process does not add to it.
         self.silence = 0.0
+        self.is_frozen = self.is_ignored = False
         self.pings = socket.socket(socket.AF_INET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.IPPROTO_ICMP)
         self.handshakes: deque[socket.socket] = deque()
 
@@ -64,8 +76,19 @@ class Peer:
             self.handshakes.append(socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK))
             is_alive = self.has_response(self.handshakes[-1])
         self.silence = 0 if is_alive else self.silence + PROBE_INTERVAL
+        self.is_ignored &= not is_alive
         with suppress(OSError):
             self.pings.sendto(ECHO_REQUEST, (self.address, 0))
+
+    def ignores_requests(self, rest_port: int, timeout: float) -> bool:
+        """Returns whether the kernel responds and Patroni does not. A refused connection is a response."""
+        try:
+            url = f"https://{self.address}:{rest_port}/liveness"
+            with http_request("GET", url, timeout, verifying_tls(PATRONI_CA)) as response:
+                response.read()
+        except (OSError, HTTPException) as error:
+            return isinstance(error, TimeoutError) and not self.silence
+        return False
 
 
 def reset_connections(addresses: list[str], ports: list[int], *options: str) -> None:
@@ -78,13 +101,13 @@ def reset_connections(addresses: list[str], ports: list[int], *options: str) -> 
 def obstacle(keys: dict[str, EtcdKey]) -> str | None:
     """Returns why the leader lock must be left to expire."""
     leader = keys["leader"]
-    config, sync, failover = (json.loads(keys[name].value or "{}") for name in ("config", "sync", "failover"))
+    config, sync = json.loads(keys["config"].value or "{}"), SyncState.parse(keys["sync"])
     commit = str(config.get("postgresql", {}).get("parameters", {}).get("synchronous_commit", "on")).lower()
     if config.get("synchronous_mode") != "quorum" or commit in ("off", "false", "no", "0", "local"):
         return "quorum commit is off"
-    if config.get("pause") or config.get("standby_cluster") or failover:
-        return "the cluster is paused, in a switchover, or a standby region"
-    if sync.get("leader") != leader.value or not voters_of(sync):
+    if config.get("pause") or config.get("standby_cluster"):
+        return "the cluster is paused, or a standby region"
+    if sync.leader != leader.value or not sync.voters:
         return "it has no synchronous standby"
     # In the loop in which Patroni takes the lock, it reads /sync again without checking the lock. That loop has ended
     # once the member has updated its own key.
@@ -93,16 +116,11 @@ def obstacle(keys: dict[str, EtcdKey]) -> str | None:
     return None
 
 
-def release(etcd: PatroniKeys, keys: dict[str, EtcdKey]) -> bool:
-    """Deletes the lock if all voters have voted. Rewriting /sync fails the primary's attempt to commit without them."""
-    leader, sync = keys["leader"].value, keys["sync"].value
-    votes = [f"fence/{voter}/{leader}" for voter in voters_of(json.loads(sync))]
-    if not all(keys[vote].revision for vote in votes):
-        return False
-    unchanged = {name: keys[name].revision for name in ["leader", "sync", "config", "failover", *votes]}
-    lease = etcd.grant_lease(int(json.loads(keys["config"].value).get("ttl", 30)))
-    # Patroni's cache receives the changes one by one, and must not show the new /sync beside the old lock.
-    return etcd.commit(unchanged, etcd.delete("leader"), etcd.put("sync", sync), etcd.put(FENCED_KEY, leader, lease))
+def release(etcd: PatroniKeys, keys: dict[str, EtcdKey], failed: set[str]) -> bool:
+    """Deletes the lock if all voters but the `failed` ones have voted, and the primary cannot commit without them."""
+    sync = SyncState.parse(keys["sync"])
+    votes = [f"fence/{voter}/{keys['leader'].value}" for voter in sync.voters - failed]
+    return len(votes) > sync.quorum and all(keys[vote].revision for vote in votes) and etcd.release_lock(keys, *votes)
 
 
 class Agent:
@@ -121,9 +139,35 @@ class Agent:
             self.logged.add(message)
             print(message, flush=True)
 
+    def has_failed(self, peer: Peer, margin: float = 0) -> bool:
+        return peer.is_frozen or bool(peer.silence + margin >= self.settings["timeout"])
+
     def is_suspect(self, peer: Peer) -> bool:
         """The preparations begin shortly before the vote."""
-        return bool(-0.75 <= peer.silence - self.settings["timeout"] < ACTIVE_SECONDS)
+        return self.has_failed(peer, 0.75) and not peer.is_ignored
+
+    def find_frozen_peers(self) -> None:
+        """Queries the other members' Patroni while no WAL arrives, although a primary commits every two seconds."""
+        standby_signal, timeout = Path(self.settings["standby_signal"]), self.settings["timeout"]
+        wal, silence = WalActivity(standby_signal.parent), 0.0
+        while True:
+            time.sleep(0.5)
+            silence = 0 if not standby_signal.exists() or wal.has_advanced(may_scan=silence >= 2) else silence + 0.5
+            if silence < timeout:
+                continue
+            with ThreadPoolExecutor() as pool:
+                peers = [peer for peer in self.peers if not peer.silence]
+                verdicts = pool.map(lambda peer: peer.ignores_requests(self.settings["rest_port"], timeout + 2), peers)
+                frozen = [peer for peer, is_frozen in zip(peers, verdicts, strict=True) if is_frozen]
+            if wal.has_advanced():
+                silence = 0
+                continue
+            # The firewall rule against a suspect hides its recovery, so the verdict lasts only as long as a vote.
+            for peer in frozen:
+                peer.is_frozen = True
+            time.sleep(VOTE_SECONDS if frozen else 1)
+            for peer in frozen:
+                peer.is_frozen = False
 
     def probe_forever(self) -> None:
         while True:
@@ -148,23 +192,25 @@ class Agent:
     def update_votes(self, etcd: PatroniKeys) -> None:
         for peer in self.peers:
             key = f"fence/{self.settings['name']}/{peer.name}"
-            if peer not in self.suspects or peer.silence < self.settings["timeout"]:
+            if peer not in self.suspects or not self.has_failed(peer):
                 if self.votes.pop(peer, None):
                     etcd.commit({}, etcd.delete(key))
             elif time.monotonic() - self.votes.get(peer, 0) > 2:
-                self.log(f"{peer.name} is unreachable")
+                self.log(f"{peer.name} is {'frozen' if peer.is_frozen else 'unreachable'}")
                 etcd.commit({}, etcd.put(key, "", etcd.grant_lease(VOTE_SECONDS)))
                 self.consider_release(etcd, peer)
                 self.votes[peer] = time.monotonic()
 
     def consider_release(self, etcd: PatroniKeys, peer: Peer) -> None:
         keys = etcd.get_all()
+        failed = {other.name for other in self.peers if self.has_failed(other)}
         if keys["leader"].value != peer.name:
-            return
-        if reason := obstacle(keys):
+            peer.is_ignored = peer.silence > ACTIVE_SECONDS
+        elif reason := obstacle(keys):
             self.log(f"not releasing the leader lock of {peer.name}: {reason}")
-        elif peer.silence >= self.settings["timeout"] and release(etcd, keys):
-            self.log(f"released the leader lock of {peer.name}, which no synchronous standby could reach")
+        elif peer.name in failed and release(etcd, keys, failed):
+            state = "was frozen" if peer.is_frozen else "no synchronous standby could reach"
+            self.log(f"released the leader lock of {peer.name}, which {state}")
 
     def act(self) -> None:
         self.update_suspects()
@@ -186,9 +232,10 @@ def main(settings: Json) -> None:
         raise Failure("fast failover is unsafe, because Patroni's pre_promote script does not run patroni-promotion")
     reset_connections(list(settings["peers"].values()), settings["reset_ports"], "--check")
     agent = Agent(settings)
-    prober = threading.Thread(target=agent.probe_forever, daemon=True)
-    prober.start()
-    while prober.is_alive():
+    probers = [threading.Thread(target=task, daemon=True) for task in (agent.probe_forever, agent.find_frozen_peers)]
+    for prober in probers:
+        prober.start()
+    while all(prober.is_alive() for prober in probers):
         notify_systemd(b"READY=1\nWATCHDOG=1")
         agent.wakeup.wait(5)
         agent.wakeup.clear()

@@ -5,47 +5,43 @@ PostgreSQL takes the next timeline for which it has no history file. If a new pr
 file, its successor would take the same number. Each promotion therefore reserves its number in etcd, and writes a
 placeholder history file for every reserved number that it has not seen.
 
-If `patroni-fence` has released the leader lock, the former primary may still run. The promotion then waits until no
-synchronous standby can confirm that primary's commits, and requires that none has more WAL than this member.
+With quorum commit, the promotion also waits until this member has every acknowledged commit; see `acknowledged_commits`.
 
-With the argument `clean-up`, only removes the placeholders of a promotion that did not happen.
+Other actions, given as arguments:
+
+clean-up              removes the placeholders of a promotion that did not happen
+can-hold-vip          fails if this node could not take the database VIP
+await-copies SECONDS  exits with 3 unless the other voters receive this standby's commits in time
 """
 
-# {% include "python/embed_hacluster_clients.j2" %}
+# {% include "patroni/embed_acknowledged_commits.j2" %}
 
 import json
 import os
-import re
 import sys
 import time
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
+
+from acknowledged_commits import await_copies, gather_commits
 
 from hacluster_clients import (
-    FENCED_KEY,
     PATRONI_CA,
-    PATRONI_DIRECTORY,
-    EtcdKey,
+    PROMOTION_MARKER,
     PatroniKeys,
+    database_router,
+    dynamic_config,
+    has_quorum_commit,
     patroni_config,
     request_patroni,
     verifying_tls,
-    voters_of,
 )
 from hacluster_node import Failure, Json, attempts, execute, write_durably
 
 PLACEHOLDER = "# reserved by another promotion\n"
 DECLINED = Path("/run/postgresql/.promotion-declined")
 SWITCHOVER = Path("/run/hacluster/switchover")
-KEEPALIVED = Path("/etc/keepalived")
-DETACH_SECONDS = 5
-# pg_stat_wal_receiver omits a process that is still connecting.
-FOLLOWS = """select 'host=' || %(address)s = any(string_to_array(current_setting('primary_conninfo'), ' '))
-    and not exists (select from pg_stat_activity left join pg_stat_wal_receiver using (pid)
-                    where backend_type = 'walreceiver' and sender_host is distinct from %(address)s)
-    and pg_is_in_recovery() and pg_last_wal_receive_lsn() is not null"""
-POSITION = "select greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0'"
 
 
 def histories(wal: Path) -> list[Path]:
@@ -96,14 +92,12 @@ def is_recent(marker: Path, seconds: int) -> bool:
 
 def can_hold_vip() -> bool:
     """A node without a database VIP passes, and so does a service that is about to start."""
-    with suppress(OSError):
-        settings = (KEEPALIVED / "keepalived.conf").read_text()
-        if found := re.search(r"(?s)vrrp_instance database .*?interface (\S+)", settings):
-            units = execute("systemctl", "show", "-p", "ActiveState,Job", "keepalived", "hacluster-checker").stdout
-            states = [set(unit.split()) for unit in units.split("\n\n")]
-            is_stopped = any("Job=" in one and one & {"ActiveState=failed", "ActiveState=inactive"} for one in states)
-            return not is_stopped and Path("/sys/class/net", found[1]).exists()
-    return True
+    if not (router := database_router()):
+        return True
+    units = execute("systemctl", "show", "-p", "ActiveState,Job", "keepalived", "hacluster-checker").stdout
+    states = [set(unit.split()) for unit in units.split("\n\n")]
+    is_stopped = any("Job=" in one and one & {"ActiveState=failed", "ActiveState=inactive"} for one in states)
+    return not is_stopped and Path("/sys/class/net", router.interface).exists()
 
 
 def should_decline(config: Json) -> bool:
@@ -118,73 +112,54 @@ def should_decline(config: Json) -> bool:
     return False
 
 
-def wal_position(config: Json, server: str, upstream: str | None = None) -> int:
-    """Returns the end of a standby's WAL. With `upstream`, first waits until it accepts WAL from no other address."""
-    import psycopg2
-
-    login, (host, port) = dict(config["postgresql"]["authentication"]["superuser"]), server.split(":")
-    login.update(user=login.pop("username"), host=host, port=port, connect_timeout=3, tcp_user_timeout=3000)
-    with closing(psycopg2.connect(dbname="postgres", keepalives_idle=1, keepalives_interval=1, **login)) as connection:
-        connection.autocommit = True
-
-        def value_of(query: str) -> Any:
-            cursor = connection.cursor()
-            cursor.execute(query, {"address": upstream})
-            return cursor.fetchall()[0][0]
-
-        if upstream and not any(value_of(FOLLOWS) for _ in attempts(DETACH_SECONDS, 0.02)):
-            raise Failure(f"{host} has not detached from the former primary")
-        return int(value_of(POSITION))
-
-
-def confirm_fence(config: Json, keys: dict[str, EtcdKey]) -> None:
-    """Raises Failure unless this member has every commit that a fenced primary has acknowledged, or ever can."""
-    sync = json.loads(keys["sync"].value or "{}")
-    if keys[FENCED_KEY].value != sync.get("leader") or sync["leader"] == config["name"]:
-        return
-    address, port = config["postgresql"]["connect_address"].split(":")
-    for voter in set(voters_of(sync)) - {config["name"]}:
+def require_commits(config: Json) -> PatroniKeys:
+    """Any error prevents the promotion, because nothing then shows that it is safe."""
+    for _ in attempts(3, 0.5):
         try:
-            server = json.loads(keys[f"members/{voter}"].value)["conn_url"].split("/")[2]
-            is_ahead = wal_position(config, server, address) > wal_position(config, f"/var/run/postgresql:{port}")
+            etcd = PatroniKeys(config, 1)
+            gather_commits(config, etcd)
+            return etcd
+        except Failure:
+            raise
         except Exception as error:
-            raise Failure(f"the WAL position of {voter} is unknown: {error}") from None
-        if is_ahead:
-            raise Failure(f"{voter} has more WAL")
+            reason = error
+    raise Failure(f"it may lack acknowledged commits: {reason}")
 
 
 def prepare(config: Json, data: Path) -> None:
     if should_decline(config):
         raise Failure("this node cannot hold the VIP")
-    is_unconfirmed = (PATRONI_DIRECTORY / "fence.json").exists()
+    etcd = require_commits(config) if has_quorum_commit(dynamic_config(data)) else None
     try:
-        etcd = PatroniKeys(config, 2)
-        keys = etcd.get_all()
-        confirm_fence(config, keys)
-        # A fenced primary keeps its lease. After a partition, Patroni's outdated cache can still show its lock.
-        if is_unconfirmed and keys["leader"].value != config["name"]:
-            raise Failure("this member no longer holds the leader lock")
-        is_unconfirmed = False
-        skip_reserved_timelines(etcd, data)
+        skip_reserved_timelines(etcd or PatroniKeys(config, 2), data)
     except OSError as error:
-        # Patroni's next attempt comes after `ttl`, by which time a fenced primary has demoted itself.
-        if is_unconfirmed and not is_recent(SWITCHOVER, 30) and not is_recent(DECLINED, 600):
-            DECLINED.touch()
-            raise Failure(f"the former primary may still run: {error}") from None
         print(f"promoting without a reserved timeline: {error}")
+    PROMOTION_MARKER.touch()
 
 
-def main(action: str = "prepare") -> None:
+@contextmanager
+def refusing(consequence: str) -> Iterator[None]:
+    try:
+        yield
+    except Failure as reason:
+        print(f"{consequence}, because {reason}")
+        sys.exit(3)
+
+
+def main(action: str = "prepare", *arguments: str) -> None:
     config = patroni_config()
     data = Path(config["postgresql"]["data_dir"])
     if action == "clean-up":
         remove_unused_placeholders(data / "pg_wal")
-        return
-    try:
-        prepare(config, data)
-    except Failure as reason:
-        print(f"leaving the promotion to another member, because {reason}")
-        sys.exit(3)
+    elif action == "can-hold-vip":
+        sys.exit(not can_hold_vip())
+    elif action == "await-copies":
+        with refusing("this member should not stop yet"):
+            if has_quorum_commit(dynamic := dynamic_config(data)) and not config.get("tags", {}).get("nosync"):
+                await_copies(config, dynamic.get("synchronous_node_count", 1), float(arguments[0]))
+    else:
+        with refusing("leaving the promotion to another member"):
+            prepare(config, data)
 
 
 if __name__ == "__main__":

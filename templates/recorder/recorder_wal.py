@@ -26,6 +26,8 @@ COMMIT = re.compile(r"COMMIT(?:_PREPARED (\d+):)? (\d{4}-\d\d-\d\d \d\d:\d\d:\d\
 ROW_CHANGES = ("INSERT", "MULTI_INSERT", "UPDATE", "HOT_UPDATE", "DELETE")
 # The files of the planner's statistics and their TOAST tables. An automatic ANALYZE is not lost work.
 STATISTICS = ("/2619", "/2840", "/3429", "/3430")
+# Stands for the relation of the commit check's empty transactions.
+COMMIT_CHECK = "commit check"
 
 # The timelines of a server's history, each with the position at which it ends.
 Lineage = list[tuple[int, int]]
@@ -70,11 +72,13 @@ class Commits:
             manager, xid, position, description = record[1], record[2], parse_lsn(record[3]), record[4]
             if manager in ("Heap", "Heap2") and description.startswith(ROW_CHANGES):
                 self.open[xid].update(re.findall(r"blkref #0: rel (\d+/\d+/\d+)", description))
+            elif manager == "LogicalMessage" and 'prefix "hacluster-commit-check"' in description:
+                self.open[xid].add(COMMIT_CHECK)
             elif manager == "Transaction" and (commit := COMMIT.match(description)):
                 children = "".join(re.findall(r"subxacts:([ \d]+)", description)).split()
                 relations = {one for xact in [commit[1] or xid, *children] for one in self.open.pop(xact, ())}
-                is_analyze = relations and all(one.endswith(STATISTICS) for one in relations)
-                if start <= position < end and not is_analyze:
+                is_internal = relations and all(one.endswith((*STATISTICS, COMMIT_CHECK)) for one in relations)
+                if start <= position < end and not is_internal:
                     self.last = calendar.timegm(time.strptime(commit[2], "%Y-%m-%d %H:%M:%S")) + float(commit[3])
                     self.count, self.first = self.count + 1, self.first or self.last
                     self.relations.update(relations)

@@ -2,7 +2,7 @@
 
 up          another node responds as the primary
 primary     this node responds as the primary
-blocked     this node is the primary, and its commits wait for a synchronous standby
+blocked     this node is the primary, and its commits wait for a synchronous standby or fail the commit check
 down        no primary responds, or it refuses new clients
 off         this node is not running
 unobserved  the watcher is not running, or the region is a standby
@@ -33,6 +33,7 @@ TIMEOUT = 5
 START_GRACE = 15
 # The state is repeated at this interval, so that a reader need not search far for it.
 REPEAT = 3600
+COMMIT_FAILURE = Path("/run/hacluster-commit-check/failure")
 PING = """select pg_postmaster_start_time(), case when current_setting('synchronous_commit') in ('off', 'local') then ''
 else current_setting('synchronous_standby_names') end"""
 WAITING_COMMITS = "select pid, xact_start from pg_stat_activity where wait_event = 'SyncRep'"
@@ -176,6 +177,8 @@ class Watcher:
             self.history.set_state(now, "down")
         elif not member.is_primary():
             self.history.set_state(now, "up", standbys)
+        elif COMMIT_FAILURE.exists():
+            self.history.set_state(now, "blocked", standbys)
         elif now - oldest > MIN_SILENCE:
             self.history.set_state(max(oldest, self.history.last["time"]), "blocked", standbys)
         else:

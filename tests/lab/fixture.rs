@@ -89,7 +89,7 @@ impl StartState {
 
 fn enable_synchronous_replication(stage: &mut Stage) -> Result {
     stage.workdir.edit("preset  = \"fast\"", "preset  = \"fast\"\nsynchronous = true")?;
-    // The NAS may become the primary only with asynchronous replication.
+    // Without quorum commit, the NAS may not become the primary.
     stage.workdir.edit("etcd_members = 2", "etcd_members = 2\nfailover_priority = 0")?;
     stage.apply().map(drop)
 }

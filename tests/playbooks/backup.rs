@@ -418,6 +418,18 @@ fn a_former_primary_waits_for_an_unreachable_repository_only_once() {
 }
 
 #[test]
+fn another_copy_of_a_superseded_segment_does_not_block_archiving() {
+    let data = tempfile::tempdir().unwrap();
+    fs::create_dir(data.path().join("pg_wal")).unwrap();
+    fs::write(data.path().join("pg_wal/00000003.history"), "1\t0/3000000\tx\n\n2\t0/5000028\tx\n").unwrap();
+    for (timeline, number, status) in [(1, 2, 45), (1, 3, 0), (2, 4, 45), (2, 5, 0), (3, 5, 45)] {
+        let file = format!("pg_wal/{timeline:08X}{number:016X}");
+        fs::File::create(data.path().join(&file)).unwrap().set_len(16 << 20).unwrap();
+        assert_eq!(run_archive_command(data.path(), "exit 45", &file), Some(status), "{file}");
+    }
+}
+
+#[test]
 fn a_promotion_queues_the_segments_that_the_archive_lacks() {
     let data = tempfile::tempdir().unwrap();
     let status = data.path().join("pg_wal/archive_status");

@@ -118,6 +118,22 @@ class CheckerTest(unittest.TestCase):
             member.check()
         self.assertNotIn("kill", self.execute.call_args.args)
 
+    def test_a_service_is_killed_if_it_is_stopped_but_not_if_it_is_idle_or_busy(self):
+        for script, is_killed in [
+            ("kill -STOP $$", True),
+            ("while sleep 0.01; do :; done", False),
+            ("while :; do :; done", False),
+        ]:
+            process, service = subprocess.Popen(["sh", "-c", script]), checker.Service("pgbouncer.service")
+            service.pid = str(process.pid)
+            with mock.patch.object(checker, "execute") as execute:
+                for _ in range(2 * checker.STALLED_SECONDS):
+                    time.sleep(0.2)
+                    service.check()
+            process.kill()
+            process.wait()
+            self.assertEqual(execute.called, is_killed, script)
+
     def start_server(self, check):
         server = multiprocessing.get_context("fork").Process(target=checker.serve, args=("database", "root", check))
         checker.create_pipe(self.directory / "database", "root")

@@ -43,6 +43,8 @@ fn node_rules_match_the_snapshot() {
             ip saddr { 192.168.15.101, 192.168.15.102, 192.168.15.103, 192.168.15.50 } meta l4proto 112 accept comment "keepalived"
             ip saddr { 192.168.15.0/24 } udp dport 53 accept comment "DNS"
             ip saddr { 192.168.15.0/24 } tcp dport 53 accept comment "DNS"
+            # After this node has lost power, the others would retransmit for minutes, and keep their locks in the meantime.
+            ip saddr { 192.168.15.101, 192.168.15.102, 192.168.15.103, 192.168.15.50 } tcp flags & syn == 0 reject with tcp reset
             # Drop broadcast and multicast packets without logging them.
             meta pkttype { broadcast, multicast } drop
             limit rate 6/minute burst 20 packets log prefix "hacluster drops: " level info

@@ -41,6 +41,8 @@ fn every_template_embeds_the_unchanged_module_before_it_imports_it() {
         let program = match name {
             "python/hacluster_clients.py" => "checker/hacluster_checker.py",
             "data_backup/data_loss.py" | "data_backup/data_manifest.py" => "data_backup/hacluster_data.py",
+            "patroni/acknowledged_commits.py" => "patroni/promotion.py",
+            _ if name.starts_with("commit_check/") => "commit_check/commit_check.py",
             _ if name.starts_with("app/hacluster_") => "app/hacluster_app.py",
             _ => name,
         };

@@ -34,6 +34,8 @@ class RecorderTest(unittest.TestCase):
         lines.append(record("Transaction", 2, 10, f"COMMIT {at}; subxacts: 3; inval msgs: catcache 4"))
         lines.append(record("Heap", 6, 10, "UPDATE off: 1, blkref #0: rel 1/2/2619 blk 0"))
         lines.append(record("Transaction", 6, 10, f"COMMIT {at}"))
+        lines.append(record("LogicalMessage", 7, 10, 'MESSAGE transactional, prefix "hacluster-commit-check"; payload'))
+        lines.append(record("Transaction", 7, 10, f"COMMIT {at}"))
         lines.append(record("Transaction", 4, 11, f"ABORT {at}"))
         lines.append(record("Transaction", 0, 12, f"COMMIT_PREPARED 5: {at}"))
         self.assertEqual(commits.read(lines, 10, wal.OPEN_END), 12)

@@ -1,5 +1,6 @@
 //! Tests of the files that keep package scripts and needrestart from restarting cluster services.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 
 use hacluster::inventory;
@@ -52,6 +53,33 @@ fn every_cluster_service_is_protected() {
         checked += 1;
     }
     assert!(checked > 20, "{checked} services");
+}
+
+/// A service restarts after a crash, either through hacluster's files or through the unit of its Debian package.
+#[test]
+fn every_service_that_clients_depend_on_restarts_by_itself() {
+    let packaged = ["docker", "haproxy", "redis-sentinel", "redis-server", "unbound"];
+    let text = inventory_with_every_component();
+    let cluster = Cluster::from_inventory(inventory::parse("cluster.toml", text.as_bytes()).unwrap());
+    let mut missing = BTreeSet::new();
+    for resource in &cluster.resources {
+        let Kind::Unit(unit) = &resource.kind else { continue };
+        let name = unit.full_name();
+        let Some(stem) = name.strip_suffix(".service").filter(|_| !unit.masked) else { continue };
+        let stem = stem.split_inclusive('@').next().unwrap();
+        let prefix = format!("{}/file:/etc/systemd/system/{stem}.service", resource.hosts[0]);
+        let files =
+            cluster.resources.iter().map(|file| file.id.to_string()).filter(|id| id.starts_with(&prefix));
+        let restarts = files.map(|id| cluster.file_text(&id)).any(|text| {
+            ["\nRestart=always", "\nRestart=on-failure", "\nType=oneshot"]
+                .iter()
+                .any(|line| text.contains(line))
+        });
+        if !restarts && !packaged.contains(&stem) && !UNPROTECTED.contains(&name.as_str()) {
+            missing.insert(name);
+        }
+    }
+    assert_eq!(missing, BTreeSet::new());
 }
 
 #[test]

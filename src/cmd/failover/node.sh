@@ -57,8 +57,12 @@ stop_postgres() {
 discard_etcd_token() { systemctl kill --kill-who=main --signal=KILL patroni.service 2>/dev/null || :; }
 
 # request_promotion MEMBER: makes Patroni promote the member as soon as the leader lock is free,
-# regardless of its replication lag.
-request_promotion() { etcd put "$etcd_prefix/failover" "{\"member\":\"$1\"}"; }
+# regardless of its replication lag, and of the commits that only lost members have.
+request_promotion() {
+    lease=$(etcd lease grant 300) || return 1
+    lease=${lease#lease }
+    etcd put --lease="${lease%% *}" "$etcd_prefix/forced" "$1" && etcd put "$etcd_prefix/failover" "{\"member\":\"$1\"}"
+}
 
 # forget_members MEMBER...: releases the keys of stopped members, instead of waiting for them to expire.
 forget_members() {

@@ -130,7 +130,9 @@ fn incident_text(session: &InspectionSession<'_>, incident: &Incident) -> String
 
 fn promotion_text(session: &InspectionSession<'_>, promotion: &Promotion) -> String {
     let from = promotion.from.as_deref().unwrap_or("unknown");
-    let mut text = detail("primary", &format!("{from} -> {}", promotion.to));
+    let change =
+        if from == promotion.to { format!("{from} again") } else { format!("{from} -> {}", promotion.to) };
+    let mut text = detail("primary", &change);
     text += &detail("lost commits", &promotion.lost_commits.summary);
     if let Some(wal) = &promotion.lost_commits.wal {
         let [first, last] = [wal.first, wal.last].map(|time| format_unix_time(time, &session.zone, "%T%.3f"));

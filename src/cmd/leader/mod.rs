@@ -3,6 +3,7 @@
 
 pub(crate) mod args;
 pub(crate) mod maintenance_timer;
+mod new_primary;
 
 use std::time::{Duration, Instant};
 
@@ -14,6 +15,7 @@ use crate::cmd::leader::args::{MaintenanceCommand, ReinitArgs, SwitchoverArgs};
 use crate::cmd::runtime::block_on;
 use crate::component::patroni::group::{ineligibility_reason, switchover_between};
 use crate::component::patroni::mount_guard;
+use crate::component::patroni::synchronous::AWAIT_COPIES;
 use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::connect;
 use crate::exec::LockedHosts;
@@ -88,8 +90,12 @@ async fn send_request(
     let (hosts, _) =
         checkout::lock_cluster_with(ui, workspace, &reached.ok, &request.command, UnlistedPolicy::Warn)
             .await?;
-    if let LeaderAction::Reinit(member) = action {
-        prepare_reinit(ui, &hosts, member).await?;
+    match action {
+        LeaderAction::Reinit(member) => prepare_reinit(ui, &hosts, member).await?,
+        LeaderAction::Restart(member) if reached.ok.contains_key(member) => {
+            await_copies(&hosts, member).await?;
+        }
+        _ => {}
     }
     let entry = HistoryEntry::start(ui, workspace, &request.command);
     let started = Instant::now();
@@ -97,7 +103,13 @@ async fn send_request(
         if let LeaderAction::Switchover(_) = action {
             announce_switchover(ui, &hosts, &leader).await?;
         }
-        request.send(&hosts, &leader).await.map_err(|why| Failure::on_host(&leader, why.trim()))
+        request.send(&hosts, &leader).await.map_err(|why| Failure::on_host(&leader, why.trim()))?;
+        match &request.candidate {
+            Some(name) => {
+                new_primary::require(name, &connect::probers_for(&reached), &needs, &mut observed).await
+            }
+            None => Ok(()),
+        }
     };
     entry.finish(sent.await)?;
     if let LeaderAction::Maintenance(command) = action {
@@ -115,6 +127,11 @@ async fn announce_switchover(ui: &Ui, hosts: &LockedHosts, leader: &str) -> Resu
         ui.print(&format!("{remark}\n"))?;
     }
     Ok(())
+}
+
+async fn await_copies(hosts: &LockedHosts, member: &str) -> Result<(), Failure> {
+    let result = hosts.run_checked(member, AWAIT_COPIES, Duration::from_mins(1)).await;
+    result.map(drop).map_err(|error| unsafe_state_error(&format!("cannot restart {member}: {}", error.cause)))
 }
 
 /// Fails if Patroni would delete unrelated files along with the member's data directory.
@@ -173,6 +190,8 @@ struct PatroniRequest {
     success_message: String,
     /// The confirmation question that is shown if the command runs on a terminal.
     question: Option<String>,
+    /// The member that a switchover must promote.
+    candidate: Option<String>,
 }
 
 impl PatroniRequest {
@@ -189,7 +208,8 @@ impl PatroniRequest {
 
     /// Returns a `patronictl` request that needs no confirmation.
     fn patronictl(command: String, call: &str, success_message: String) -> Self {
-        Self { command, script: patronictl(call), success_marker: "Success", success_message, question: None }
+        let script = patronictl(call);
+        Self { command, script, success_marker: "Success", success_message, question: None, candidate: None }
     }
 }
 
@@ -268,13 +288,16 @@ fn switchover_request(
          Switch the {role} of cluster {} from {leader} to {to}?",
         workspace.name()
     ));
-    let script = switchover_script(workspace, observed, leader, &switchover_between(member(leader), to));
+    let script =
+        switchover_script(workspace, observed, leader, &switchover_between(member(leader), to.clone()));
     Ok(PatroniRequest {
         command,
         script,
-        success_marker: "Successfully switched over",
+        // Patroni reports "Switched over to A instead of B" if another member has taken the lock.
+        success_marker: "witched over to",
         success_message: done,
         question,
+        candidate: Some(to),
     })
 }
 

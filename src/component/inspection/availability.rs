@@ -56,16 +56,27 @@ pub(crate) struct Availability {
 }
 
 impl Availability {
-    /// `members` has an entry for every member, which is empty if the member is unreachable.
-    pub(super) fn measure(members: &[&[StateChange]], since: f64, until: f64) -> Self {
+    /// `members` has an entry for every member, which is empty if the member is unreachable. In the periods
+    /// `failures`, the primary could not commit, although it may have responded to the watchers.
+    pub(super) fn measure(
+        members: &[&[StateChange]],
+        failures: &[(f64, f64)],
+        since: f64,
+        until: f64,
+    ) -> Self {
         let changes = members.iter().copied().flatten().map(|change| change.time);
+        let changes = changes.chain(failures.iter().flat_map(|&(start, end)| [start, end]));
         let mut times: Vec<f64> =
             changes.filter(|time| (since..until).contains(time)).chain([since, until]).collect();
         times.sort_by(f64::total_cmp);
         times.dedup();
         let mut result = Self::default();
         for (&from, &to) in times.iter().zip(times.iter().skip(1)) {
-            let Some(is_writable) = is_writable(members, from) else { continue };
+            let has_failed = failures.iter().any(|&(start, end)| (start..end).contains(&from));
+            let Some(is_writable) = (if has_failed { Some(false) } else { is_writable(members, from) })
+            else {
+                continue;
+            };
             result.observed_seconds += to - from;
             if !is_writable {
                 result.downtime_seconds += to - from;

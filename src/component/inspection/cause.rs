@@ -62,6 +62,10 @@ impl Cause {
             EventKind::PoolerRefused => {
                 Self::fault("clients_refused", format!("new clients could not connect to the pooler: {text}"))
             }
+            EventKind::PoolerPaused => Self::fault(
+                "pooler_paused",
+                "PgBouncer made its clients wait for a switchover that did not begin",
+            ),
             EventKind::ReleaseFailed => Self::fault("bad_release", text),
             EventKind::ArchiveFailed if event.end() - event.time > 60.0 => {
                 Self::fault("archive_gap", format!("{node} could not archive WAL"))
@@ -85,6 +89,19 @@ pub(super) struct Interruption<'a> {
 impl Interruption<'_> {
     pub(super) fn cause(&self) -> Cause {
         let mut cause = self.first_cause();
+        let is_other_halt = |event: &&NodeEvent| {
+            let is_primary = Some(event.node.as_str()) == self.primary;
+            event.time >= self.start - LOG_DELAY
+                && match event.kind {
+                    EventKind::PowerLoss => !(is_primary && cause.name == "power_loss"),
+                    // A disk that hangs stops the recorder too.
+                    EventKind::Frozen => !(is_primary && matches!(cause.name, "frozen" | "cannot_commit")),
+                    _ => false,
+                }
+        };
+        let others = self.timeline.between(self.start, self.end).filter(is_other_halt);
+        let others: Vec<_> = others.filter_map(Cause::of_event).map(|other| other.summary).collect();
+        cause.summary = [cause.summary].into_iter().chain(others).collect::<Vec<_>>().join(", and ");
         if let Some(alarm) =
             self.find(EventKind::EtcdAlarm, self.end).filter(|alarm| alarm.end() > self.start)
         {
@@ -96,21 +113,25 @@ impl Interruption<'_> {
     fn first_cause(&self) -> Cause {
         let refusal = || self.find(EventKind::ClientsRefused, self.end).and_then(Cause::of_event);
         let cause = self
-            .node_fault()
+            .commit_failure()
+            .or_else(|| self.node_fault())
+            .or_else(|| self.missing_vip())
             .or_else(|| self.operation())
             .or_else(|| self.fence())
             .or_else(|| self.lost_contact());
-        cause.or_else(|| self.stop()).or_else(refusal).unwrap_or_else(|| match self.primary {
-            Some(node) if !self.timeline.is_reachable(node) => Cause::fault(
-                "unknown",
-                format!("{node} stopped responding; the cause is unknown while it is unreachable"),
-            ),
-            Some(node) if !self.timeline.has_journal(node, self.start) => Cause::fault(
-                "unknown",
-                format!("the cause is unknown, because the journal of {node} begins later"),
-            ),
-            _ => Cause::fault("unknown", "the cause is unknown"),
-        })
+        cause.or_else(|| self.stop()).or_else(|| self.failed_service()).or_else(refusal).unwrap_or_else(
+            || match self.primary {
+                Some(node) if !self.timeline.is_reachable(node) => Cause::fault(
+                    "unknown",
+                    format!("{node} stopped responding; the cause is unknown while it is unreachable"),
+                ),
+                Some(node) if !self.timeline.has_journal(node, self.start) => Cause::fault(
+                    "unknown",
+                    format!("the cause is unknown, because the journal of {node} begins later"),
+                ),
+                _ => Cause::fault("unknown", "the cause is unknown"),
+            },
+        )
     }
 
     /// Finds an event of the primary, or of the whole cluster, that began by `latest`.
@@ -123,6 +144,33 @@ impl Interruption<'_> {
 
     fn at_start(&self, kind: EventKind) -> Option<&NodeEvent> {
         self.find(kind, (self.start + LOG_DELAY).min(self.end + 1.0))
+    }
+
+    fn commit_failure(&self) -> Option<Cause> {
+        let NodeEvent { node, subject, .. } =
+            self.find(EventKind::CannotCommit, self.start + 2.0).filter(|event| event.end() > self.start)?;
+        Some(if subject.contains("disk is full") {
+            Cause::fault("disk_full", format!("a disk of {node} was full"))
+        } else {
+            Cause::fault("cannot_commit", format!("the primary on {node} could not commit: {subject}"))
+        })
+    }
+
+    fn missing_vip(&self) -> Option<Cause> {
+        let NodeEvent { node, subject, .. } = self.find(EventKind::VipHandover, self.end)?;
+        Some(Cause::fault("vip_lost", format!("{node} could not hold the VIP, and handed over to {subject}")))
+    }
+
+    /// Finds a failure of a service without which the primary loses the VIP.
+    fn failed_service(&self) -> Option<Cause> {
+        let units = ["keepalived.service", "hacluster-checker.service", "patroni.service"];
+        let NodeEvent { node, subject, .. } =
+            self.timeline.between(self.start - 2.0, self.end).find(|event| {
+                event.kind == EventKind::UnitFailed
+                    && Some(event.node.as_str()) == self.primary
+                    && units.contains(&event.subject.as_str())
+            })?;
+        Some(Cause::fault("service_failed", format!("{subject} on {node} failed")))
     }
 
     fn node_fault(&self) -> Option<Cause> {
@@ -179,14 +227,18 @@ impl Interruption<'_> {
         let node =
             self.primary.filter(|node| timeline.is_reachable(node) && timeline.has_journal(node, start))?;
         let mut events = timeline.between(start - 1.0, self.end + 1.0);
-        events
-            .any(|event| event.kind == EventKind::Fenced && event.subject == node)
-            .then(|| Cause::partition(node))
+        let release = events.find(|event| event.kind == EventKind::Fenced && event.subject == node)?;
+        let is_halt = |event: &NodeEvent| {
+            event.node == node && matches!(event.kind, EventKind::PowerLoss | EventKind::Frozen)
+        };
+        (!timeline.between(release.time, release.time).any(is_halt)).then(|| Cause::partition(node))
     }
 
     fn lost_contact(&self) -> Option<Cause> {
         let Some(demotion) = self.find(EventKind::DcsLost, self.end) else {
-            let node = self.timeline.node_in_state(WatcherState::Blocked, self.start)?;
+            // The standbys can lose the primary a moment before a commit waits for them.
+            let blocked = |time| self.timeline.node_in_state(WatcherState::Blocked, time);
+            let node = blocked(self.start).or_else(|| blocked(self.start + 2.0))?;
             return Some(Cause::fault(
                 "standby_lost",
                 format!("commits on {node} waited for a synchronous standby"),

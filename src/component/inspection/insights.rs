@@ -85,7 +85,7 @@ impl Insights {
         };
         let states: Vec<_> = members.iter().map(states).collect();
         let availability =
-            Availability::measure(&states.iter().map(Vec::as_slice).collect::<Vec<_>>(), since, now);
+            Availability::measure(&states.iter().map(Vec::as_slice).collect::<Vec<_>>(), &[], since, now);
         let servers: BTreeMap<&str, &ServerActivity> = responses
             .by_node
             .iter()

@@ -97,6 +97,37 @@ fn downtime_is_unknown_without_a_recorder_and_zero_if_writes_continued() {
 }
 
 #[test]
+fn a_primary_that_responds_without_committing_is_down() {
+    let responding = "a 0 =primary; b 0 =up; c 0 =up";
+    for (events, expected) in [
+        ("a 50 cannot_commit it writes no WAL; a 70 cannot_commit_ended", ("cannot_commit", Some(20.0))),
+        (
+            "a 50 cannot_commit it writes no WAL; a 51-90 frozen; b 60 promoted 2",
+            ("cannot_commit", Some(10.0)),
+        ),
+        ("a 50 cannot_commit its data disk is full", ("disk_full", Some(950.0))),
+    ] {
+        assert_eq!(causes(&format!("{responding}; {events}"))[0], expected, "{events}");
+    }
+}
+
+#[test]
+fn the_headline_names_a_failed_service_and_every_power_loss() {
+    for (events, summary) in [
+        ("a 100 unit_failed keepalived.service", "keepalived.service on a failed"),
+        ("a 107 vip_handover b; a 108 switchover", "a could not hold the VIP, and handed over to b"),
+        (
+            "a 97-300 power_loss; c 110-120 power_loss",
+            "a lost power or was reset, and c lost power or was reset",
+        ),
+    ] {
+        let incidents =
+            analyse(&format!("{FAILOVER}; a 0 =primary; a 100 =down; {events}"), &BTreeMap::new());
+        assert_eq!(incidents[0].cause.summary, summary);
+    }
+}
+
+#[test]
 fn a_series_of_oom_kills_is_one_incident() {
     assert_eq!(causes("a 50 crash 9; a 51 oom_counter"), [("oom_kill", None)]);
     assert_eq!(causes("a 50 oom_kill dockerd; a 51 oom_kill haproxy"), [("oom_kill", None)]);
@@ -120,6 +151,7 @@ fn clock_skew_is_removed() {
 #[test]
 fn commits_count_as_safe_only_with_evidence() {
     let synchronous = FAILOVER.replace("c 0 =up", "c 1 =up ANY 1 (\"b\",c)");
+    let priority = FAILOVER.replace("c 0 =up", "c 1 =up b");
     for (failover, events, count, summary) in [
         (FAILOVER, "c 131 streaming 2", None, "not known yet: a is unreachable"),
         (FAILOVER, "c 500 new_timeline 3; c 501 following a", None, "not known yet"),
@@ -130,7 +162,22 @@ fn commits_count_as_safe_only_with_evidence() {
         (FAILOVER, "a 190 journal_start; a 200 streaming 2", None, "unknown"),
         (FAILOVER, "a 190 rewind; a 191 wal_kept; a 200 streaming 2", Some(7), "7 transactions"),
         (FAILOVER, "a 191 wal_kept partly", None, "at least 7"),
-        (synchronous.as_str(), "a 191 wal_kept", Some(0), "none with synchronous_commit"),
+        (priority.as_str(), "a 191 wal_kept", Some(0), "none with synchronous_commit"),
+        (
+            synchronous.as_str(),
+            "b 128 commits_verified; a 191 wal_kept",
+            Some(0),
+            "none with synchronous_commit",
+        ),
+        (synchronous.as_str(), "b 128 commits_verified", Some(0), "none with synchronous_commit"),
+        (synchronous.as_str(), "c 128 commits_verified; a 191 wal_kept", None, "unknown: discarded 7"),
+        (synchronous.as_str(), "a 191 wal_kept", None, "unknown: discarded 7"),
+        (
+            synchronous.as_str(),
+            "c 140 wal_kept; a 191 wal_kept",
+            Some(7),
+            "7 transactions that c had confirmed",
+        ),
         (synchronous.as_str(), "a 50 =primary; a 100 =off; a 191 wal_kept", Some(7), "7 transactions"),
         (
             FAILOVER,

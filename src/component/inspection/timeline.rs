@@ -46,6 +46,7 @@ impl Timeline {
         self.events.sort_by(|one, other| one.time.total_cmp(&other.time));
         self.merge_cluster_events();
         self.merge_alarms();
+        self.end_commit_failures();
         self.events.extend(self.unlogged_promotions());
         self.events.extend(self.quorum_losses());
         self.events.sort_by(|one, other| one.time.total_cmp(&other.time));
@@ -95,6 +96,30 @@ impl Timeline {
                 _ => self.events.push(event),
             }
         }
+    }
+
+    /// Ends each period in which a primary could not commit. A check that was killed has not logged the end.
+    fn end_commit_failures(&mut self) {
+        let mut active = Vec::<usize>::new();
+        for index in 0..self.events.len() {
+            let NodeEvent { kind, node, time, .. } = self.events[index].clone();
+            active.retain(|failure| {
+                let is_own = self.events[*failure].node == node;
+                let has_ended = kind == EventKind::Promoted
+                    || (is_own
+                        && matches!(
+                            kind,
+                            EventKind::CannotCommitEnded | EventKind::PowerLoss | EventKind::Shutdown
+                        ));
+                self.events[*failure].until = Some(if has_ended { time } else { self.now });
+                !has_ended
+            });
+            if kind == EventKind::CannotCommit {
+                self.events[index].until = Some(self.now);
+                active.push(index);
+            }
+        }
+        self.events.retain(|event| event.kind != EventKind::CannotCommitEnded);
     }
 
     /// Returns the promotions that only replicas logged, because the promoted node is unreachable or was reinstalled.
@@ -167,7 +192,9 @@ impl Timeline {
 
     pub(crate) fn availability(&self, since: f64, until: f64) -> Availability {
         let states = |node| self.states.get(node).map_or(&[][..], Vec::as_slice);
-        Availability::measure(&self.members.iter().map(states).collect::<Vec<_>>(), since, until)
+        let failures = self.events.iter().filter(|event| event.kind == EventKind::CannotCommit);
+        let failures: Vec<_> = failures.map(|event| (event.time, event.end())).collect();
+        Availability::measure(&self.members.iter().map(states).collect::<Vec<_>>(), &failures, since, until)
     }
 
     pub(super) fn between(&self, from: f64, to: f64) -> impl DoubleEndedIterator<Item = &NodeEvent> + Clone {
@@ -193,9 +220,9 @@ impl Timeline {
         })
     }
 
-    /// Returns whether `node` was a synchronous standby before `time`, in the latest record of any member. Only the
+    /// Returns the value of `synchronous_standby_names` before `time`, in the latest record of any member. Only the
     /// primary records that it has dropped its last standby.
-    pub(super) fn was_synchronous(&self, node: &str, time: f64) -> bool {
+    pub(super) fn standby_names_before(&self, time: f64) -> &str {
         use WatcherState::{Blocked, Primary, Up};
         let earlier = self
             .states
@@ -203,6 +230,6 @@ impl Timeline {
             .flatten()
             .filter(|change| change.time < time - 2.0 && matches!(change.state, Up | Primary | Blocked));
         let last = earlier.max_by(|one, other| one.time.total_cmp(&other.time));
-        last.is_some_and(|change| change.standbys.split([' ', ',', '(', ')', '"']).any(|name| name == node))
+        last.map_or("", |change| &change.standbys)
     }
 }

@@ -188,7 +188,9 @@ fn primary_loss(inventory: &Inventory) -> (String, serde_json::Value) {
         seconds["fast_failover"] = json!({ "usual": usual, "worst": longest });
         subject = format!(
             "Losing the primary's power or network stops writes for about {usual} s, and at most {longest} s (fast failover).\n\
-             A primary that hangs"
+             A primary that hangs is replaced within {} s.\n\
+             If its lock has to expire, the fault",
+            longest + 5
         );
     }
     let text = format!(

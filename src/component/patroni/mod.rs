@@ -35,4 +35,5 @@ pub(crate) mod condition;
 pub(crate) mod member_log;
 pub(crate) mod status;
 pub(crate) mod synchronous;
+pub(crate) mod commit_check;
 mod fast_failover;

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::base::shell::quote;
 use crate::component::patroni::rest::{PATRONI_API, PatroniClient};
+use crate::component::patroni::synchronous::AWAIT_COPIES;
 use crate::facts::services::patroni::PatroniEndpoint;
 use crate::facts::services::postgres::PostgresServer;
 use crate::facts::{Fact, Facts, Needs, View};
@@ -182,7 +183,7 @@ impl ResourceKind for PatroniRestart {
             "for _ in 1 2 3; do\npatroni_owes {ca} {url} || break\nsleep 2\n{}\ndone",
             self.restart_command(&body)
         );
-        Script::new(format!("{PATRONI_API}\n{}\n{retry}", self.restart_command(&body)))
+        Script::new(format!("{PATRONI_API}\n{AWAIT_COPIES}\n{}\n{retry}", self.restart_command(&body)))
     }
 
     fn leader_transfer_script(&self, from: &str, to: &str) -> Option<Script> {

@@ -86,6 +86,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     if cluster.hosts_with_role("patroni").next().is_some() {
         section.findings = condition(cluster);
         section.outages.extend(is_down(cluster).then_some("postgres"));
+        super::commit_check::add_status(cluster, &mut section);
     } else {
         section.columns = &[];
     }

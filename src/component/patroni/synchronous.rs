@@ -5,6 +5,11 @@ use serde_json::Value;
 use crate::facts::Health;
 use crate::facts::services::patroni::{PatroniRow, PatroniView};
 
+/// A script that fails unless the other voters receive, within 30 s, every commit that this standby has confirmed.
+/// It runs before a planned stop. Only status 3 is a refusal.
+pub(crate) const AWAIT_COPIES: &str = "(cd / && runuser -u postgres -- /usr/local/sbin/patroni-promotion await-copies 30 >&2) \
+    || [ $? != 3 ] || exit 1";
+
 /// The synchronous replication settings in Patroni's dynamic configuration.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SynchronousSettings {

@@ -45,6 +45,7 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     nomad::status::add_needs(host, needs);
     overlay::status::add_needs(inventory, host, needs);
     patroni::member_log::add_needs(host, needs);
+    patroni::commit_check::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);
     postgres::status::add_needs(inventory, host, needs);
     dr::status::add_needs(inventory, host, needs);

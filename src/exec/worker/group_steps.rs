@@ -379,7 +379,9 @@ impl Worker<'_> {
             return Err(format!("the {word} from {from} to {to} failed: {why}"));
         }
         let what = format!("new {} leader {to}", group.name());
-        let has_new_leader = |view: &crate::facts::View| group.leader(view).as_ref() == Some(to);
+        // The candidate can decline, and leave the role to another member.
+        let has_new_leader =
+            |view: &crate::facts::View| group.leader(view).is_some_and(|leader| leader != *from);
         self.wait_until_healthy(&what, group, |worker| {
             let view = worker.view();
             has_new_leader(&view) && group.is_healthy(&view) && group.is_member_healthy(host, member, &view)

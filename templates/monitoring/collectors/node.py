@@ -15,6 +15,7 @@ from metrics import emit
 from hacluster_node import check, output_of
 
 LEDGER = Path("/var/lib/hacluster/ledger.json")
+COMMIT_FAILURE = Path("/run/hacluster-commit-check/failure")
 K3S_CERTIFICATES = ["server/tls/serving-kube-apiserver.crt", "agent/client-kubelet.crt"]
 # The DER of a certificate's validity (RFC 5280): a sequence of two values, each a UTCTime or a GeneralizedTime.
 VALIDITY = re.compile(rb"\x30[\x1e\x20\x22](\x17\x0d\d{12}Z|\x18\x0f\d{14}Z){2}")
@@ -78,6 +79,8 @@ def refuses_writes(device: str, mountpoint: str) -> bool:
 
 
 def main() -> None:
+    if COMMIT_FAILURE.parent.exists():
+        emit("hacluster_commits_failing", COMMIT_FAILURE.exists())
     for device, mountpoint in writable_ext4_mounts().items():
         with check(f"write to {mountpoint}"):
             emit("hacluster_filesystem_refuses_writes", refuses_writes(device, mountpoint), mountpoint=mountpoint)

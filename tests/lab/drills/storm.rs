@@ -1,7 +1,7 @@
-//! Endurance drill that injects random faults under continuous write load, for 20 minutes in the soak tier.
+//! Drills that inject random faults under continuous write load. PostgreSQL must lose no acknowledged row.
 //!
-//! PostgreSQL must lose no acknowledged row, and the balances of the bank workload must stay
-//! consistent.
+//! `random-faults` has priority-based synchronous replication and Redis, and the balances of its bank workload must
+//! stay consistent. The other two have quorum commit, and combine faults with operations.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::sentinel;
 use super::sentinel::writer::BackgroundRedisWriter;
 use super::storm_faults::{FAULTS, enable_clock_faults};
+use super::{scenario, sentinel};
 use crate::command::{Result, ensure};
 use crate::fixture::StartState;
 use crate::history;
@@ -23,15 +23,39 @@ use crate::seed::seed;
 use crate::stage::Stage;
 use crate::tier::{Tier, unless_soaking};
 
-pub const DRILLS: &[Drill] = &[Drill {
-    name: "random-faults",
-    cases: &[],
-    tier: Tier::Repeated,
-    start_state: StartState::Synchronous,
-    modifies_hosts: true,
-    expected: "random faults: no acknowledged row lost, no split brain, sums and order correct; Redis within its loss limit",
-    run: run_storm,
-}];
+pub const DRILLS: &[Drill] = &[
+    generated("random-faults-three-nodes", |stage| run_rounds(stage, "three-nodes")),
+    generated("random-faults-nas", |stage| run_rounds(stage, "nas")),
+    Drill {
+        name: "random-faults",
+        cases: &[],
+        tier: Tier::Repeated,
+        start_state: StartState::Synchronous,
+        modifies_hosts: true,
+        expected: "random faults: no acknowledged row lost, no split brain, sums and order correct; Redis within its loss limit",
+        run: run_storm,
+    },
+];
+
+const fn generated(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
+    Drill {
+        name,
+        cases: &[],
+        tier: Tier::Repeated,
+        start_state: StartState::Fresh,
+        modifies_hosts: true,
+        expected: "faults during operations: no acknowledged row lost, writes within 15 s of one fault, status and why agree",
+        run,
+    }
+}
+
+/// Runs the rounds of `random_faults/rounds.py` on a layout that `init` writes.
+fn run_rounds(stage: &Stage, layout: &str) -> Result<String> {
+    let (seed, rounds) = (seed(), unless_soaking(6, 150));
+    println!("    drawn with {seed}");
+    let arguments = format!("{layout} {seed} {rounds} install protections known_faults random_faults");
+    scenario::run(stage, "random_faults", &arguments, seconds(2400 + 120 * rounds))
+}
 
 /// The longest acceptable downtime, in seconds. `explain faults` promises 30 for the loss of one
 /// host.

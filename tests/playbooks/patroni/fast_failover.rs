@@ -1,40 +1,64 @@
-//! Checks the model of fast failover, and the decisions of its agent and of the promotion hook.
+//! Checks the model of promotions, and the decisions of the programs that it describes.
 
 use std::process::Command;
 
-/// Returns Spin's report for the model with the macro `variant` defined.
-fn verify(variant: &str) -> String {
+/// Returns Spin's report for the model with the given macros defined.
+fn verify(macros: &str) -> String {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("model.pml"), include_str!("fast_failover.pml")).unwrap();
     let script =
-        format!("spin -D{variant} -a model.pml && gcc -w -O1 -DSAFETY -o pan pan.c && ./pan -b -w22");
+        format!("spin {macros} -a model.pml && gcc -w -O1 -DSAFETY -o pan pan.c && ./pan -b -w24 -m1000000");
     let output = Command::new("sh").args(["-c", &script]).current_dir(&directory).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
 
+fn assert_safe(layout: &str) {
+    let report = verify(layout);
+    assert!(report.contains("errors: 0") && !report.contains("not completed"), "{report}");
+    assert!(verify(&format!("{layout} -DFIND_PROMOTION")).contains("assertion violated  !(is_acknowledged)"));
+}
+
 #[test]
 fn no_acknowledged_commit_is_missing_on_the_next_primary() {
-    let report = verify("COMPLETE");
-    assert!(report.contains("errors: 0") && !report.contains("not completed"), "{report}");
-    assert!(verify("FIND_PROMOTION").contains("assertion violated  !(acknowledged)"));
+    assert_safe("");
+    assert_safe("-DNAS");
 }
 
 #[test]
 fn the_model_loses_a_commit_without_any_one_safeguard() {
-    for variant in ["WITHOUT_DETACH", "WITHOUT_COMPARISON", "WITHOUT_SYNC_REWRITE", "WITHOUT_SETTLING"] {
-        let report = verify(variant);
-        assert!(report.contains("assertion violated ((promoted==3)"), "{variant}: {report}");
+    for safeguard in [
+        "DETACH",
+        "FETCH",
+        "SYNC_REWRITE",
+        "SETTLING",
+        "SWITCHOVER_CHECK",
+        "DROPPED_VOTERS",
+        "INTERMEDIATE_VOTERS",
+        "WAIT_FOR_VOTERS",
+    ] {
+        let report = verify(&format!("-DWITHOUT_{safeguard}"));
+        assert!(report.contains("assertion violated (((promoted=="), "{safeguard}: {report}");
     }
+}
+
+fn run_python_tests(name: &str) {
+    let script = format!("ip link set lo up && python3 -B tests/playbooks/patroni/{name}.py");
+    let output = Command::new("unshare")
+        .args(["-rn", "sh", "-c", &script])
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .env("PYTHONPATH", "templates/python:templates/patroni:templates/commit_check")
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]
 fn the_agent_and_the_hook_pass_their_tests() {
-    let output = Command::new("unshare")
-        .args(["-rn", "sh", "-c", "ip link set lo up && python3 -B tests/playbooks/patroni/fast_failover.py"])
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .env("PYTHONPATH", "templates/python:templates/patroni")
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    run_python_tests("fast_failover");
+}
+
+#[test]
+fn the_commit_check_passes_its_tests() {
+    run_python_tests("commit_decisions");
 }

@@ -22,6 +22,7 @@ PATRONI = {
     "switchover": r"INFO: (?:switchover|manual failover): demoting myself",
     "dcs_lost": r"INFO: demot\w+ self because (?:DCS is not accessible|failed to update leader lock)",
     "promotion_declined": r"^leaving the promotion to another member",
+    "commits_verified": r"^this member has every acknowledged commit",
     "rewind": r"INFO: running pg_rewind from [\w.-]+$",
     "cloned": r"INFO: replica has been created",
 }
@@ -46,7 +47,15 @@ FENCE = {
     "fenced": r"^released the leader lock of ([\w.-]+)",
     "not_fenced": r"^not releasing the leader lock of ([\w.-]+)",
 }
+COMMIT_CHECK = {
+    "cannot_commit": r"^cannot commit since [\d.]+: (.*)",
+    "cannot_commit_ended": r"^the failure of commits ended at",
+    "replacement": r"^(killing PostgreSQL|keeping this primary), because",
+    "vip_handover": r"^handing over to ([\w.-]+), because this node does not hold the VIP",
+}
 SOURCES = [
+    (["_SYSTEMD_UNIT=hacluster-commit-check.service"], COMMIT_CHECK),
+    (["_SYSTEMD_UNIT=pgbouncer-pause.service"], {"pooler_paused": r"^resuming PgBouncer, because no switchover"}),
     (["_SYSTEMD_UNIT=patroni-fence.service"], FENCE),
     (["_SYSTEMD_UNIT=patroni.service"], PATRONI),
     (["_COMM=etcd"], ETCD),
@@ -86,6 +95,8 @@ def search(matches: list[str], patterns: dict[str, str], since: float) -> Iterat
             if not (found := re.search(pattern, message)) or QUOTING.search(message, 0, found.start()):
                 continue
             subject = "".join(found.groups())
+            if own_time := kind.startswith("cannot_commit") and re.search(r"\d+\.\d", message):
+                at = float(own_time[0])
             previous = latest.get((kind, subject))
             if previous and at - (previous.get("until") or previous["time"]) < REPEATING.get(kind, 0):
                 previous["until"] = at

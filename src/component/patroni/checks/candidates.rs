@@ -3,21 +3,22 @@
 use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
+use crate::inventory::product::postgres::SynchronousMode;
 
-/// Rejects a NAS that is a failover candidate in synchronous mode, because Patroni never promotes an
-/// asynchronous replica in that mode.
+/// Rejects a NAS that is a failover candidate beside priority-based synchronous replication. Patroni promotes only the
+/// standby for which every commit waits.
 pub(crate) fn synchronous_nas(inventory: &Inventory) -> Vec<Problem> {
-    let nas = &inventory.truenas;
-    if !(inventory.postgres.synchronous && nas.enabled.on() && nas.failover_priority > 0) {
+    let (nas, postgres) = (&inventory.truenas, &inventory.postgres);
+    let is_priority = postgres.synchronous && postgres.synchronous_mode == SynchronousMode::Priority;
+    if !(is_priority && nas.enabled.on() && nas.failover_priority > 0) {
         return Vec::new();
     }
     let message = format!(
-        "`postgres.synchronous` is true, so Patroni never promotes the asynchronous NAS \"{}\"",
+        "without quorum commit, Patroni can promote the NAS \"{}\" only if every commit waits for it",
         nas.name
     );
     let problem = inventory.problem("HAC-E052", "postgres.synchronous", message);
-    let help = Hint::set("write", "synchronous", "false")
-        .then(", or failover_priority = 0 in [truenas] to keep it as a replica only");
+    let help = "add synchronous_mode = \"quorum\" to [postgres], or failover_priority = 0 to [truenas] to keep it as a replica only";
     vec![problem.also(inventory.span("truenas"), "configured as a failover candidate").help(help)]
 }
 
@@ -31,7 +32,7 @@ pub(crate) fn low_lag_limit(inventory: &Inventory) -> Vec<Problem> {
         return Vec::new();
     }
     let message = format!(
-        "`postgres.maximum_lag_on_failover` is {lag} bytes; the NAS replicates asynchronously, and cannot be \
+        "`postgres.maximum_lag_on_failover` is {lag} bytes; the NAS can fall behind, and cannot be \
          promoted if it lags by more than that"
     );
     let problem = inventory.problem("HAC-W052", "postgres.maximum_lag_on_failover", message).warning();

@@ -18,7 +18,10 @@ pub(super) struct Formulas {
 
 impl Formulas {
     pub(super) fn parameters(&self) -> Parameters {
-        [self.memory(), self.wal(), self.workers(), self.disk_costs()].into_iter().flatten().collect()
+        [self.memory(), self.wal(), self.temporary_files(), self.workers(), self.disk_costs()]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     fn memory(&self) -> Vec<(String, Derived)> {
@@ -54,9 +57,17 @@ impl Formulas {
 
     /// Limits the WAL that is kept for an absent replica.
     pub(super) fn slot_retention(&self) -> Option<(String, Derived)> {
+        self.quarter_of_disk("max_slot_wal_keep_size", 65_536)
+    }
+
+    fn temporary_files(&self) -> Vec<(String, Derived)> {
+        self.quarter_of_disk("temp_file_limit", 1 << 20).into_iter().collect()
+    }
+
+    fn quarter_of_disk(&self, name: &str, max_mib: u64) -> Option<(String, Derived)> {
         let disk = Some(self.disk.size_mib).filter(|size| *size > 0)?;
         let reason = format!("1/4 of the {} GiB disk, rounded down", disk >> 10);
-        Some(bounded("max_slot_wal_keep_size", round_down(disk / 4, 1), "MB", (1024, 65_536), &reason))
+        Some(bounded(name, round_down(disk / 4, 1), "MB", (1024, max_mib), &reason))
     }
 
     fn workers(&self) -> Vec<(String, Derived)> {

@@ -78,7 +78,7 @@ table! {
         synchronous_mode_strict: bool = false;
         /// with `synchronous`: number of standbys that must confirm a commit
         synchronous_node_count: u32 = 1;
-        /// replace an unreachable primary in about five seconds instead of waiting for `ttl`; requires quorum commit
+        /// replace an unreachable primary within seconds instead of waiting for `ttl`; requires quorum commit
         fast_failover: bool = false;
         /// with `fast_failover`: time without a response after which the primary counts as failed; 3 s, or 10 s
         /// across sites

@@ -193,10 +193,11 @@ disturbed_agents() {
 hung_primary() {
     local signal='systemctl kill --kill-whom=main patroni -s'
     find_roles
-    fail_over "lab pause $primary; sleep 40" "lab resume $primary" true late_and_new
-    [[ $(releases) == 0 ]]
+    fail_over "lab pause $primary; sleep 40" "lab resume $primary" '.downtime <= 15' late_and_new
     find_roles
-    fail_over "on $primary '$signal STOP'" "on $primary '$signal CONT || :'" true
+    # Without the checker, nothing restarts Patroni.
+    fail_over "on $primary 'systemctl stop hacluster-checker; $signal STOP'" \
+        "on $primary '$signal CONT; systemctl start hacluster-checker'" true
     [[ $(releases) == 0 ]]
     find_roles
     fail_over "lab link $primary down; lab pause $primary" "lab link $primary up; lab resume $primary" '.downtime <= 10' late_and_new
@@ -209,12 +210,11 @@ guards() {
     find_roles
     prints 0 kept force_release sync
     prints 0 kept force_release config
-    on "$primary" "etcdctl put /hac/cold/fenced $primary"
-    prints 1 'has not detached' on "${standbys[0]}" 'runuser -u postgres /etc/patroni/may-lead'
-    on "$primary" 'etcdctl del /hac/cold/fenced'
+    prints 1 'has not detached' lab enter "${standbys[0]}" runuser -u postgres -- python3 - <"$here/promote_without_lock.py"
     prints 1 'no longer holds the leader lock' on "${standbys[0]}" 'runuser -u postgres /etc/patroni/may-lead'
     # The primary keeps running and streaming, and never learns that its lock is gone.
-    fail_over "on $primary '$signal STOP'; prints 0 released force_release" "on $primary '$signal CONT || :'" true
+    fail_over "on $primary 'systemctl stop hacluster-checker; $signal STOP'; prints 0 released force_release" \
+        "on $primary '$signal CONT; systemctl start hacluster-checker'" true
 }
 
 planned_operations() {
@@ -256,12 +256,14 @@ cut_off() {
     unblock "$1"
 }
 
-# The second half also has a round-trip time of 200 ms.
+# More clients than the primary accepts connect without a pause. The second half also has a round-trip time of 200 ms.
 overload() {
     local half end outages=0
     find_roles
     start_clients
     on_all "systemd-run -q --collect --unit drill-load -p RuntimeMaxSec=$((OVERLOAD_SECONDS + 60)) sh -c 'while :; do :; done'"
+    cut -d : -f 5 pgpass | timeout $((OVERLOAD_SECONDS + 60)) /usr/bin/python3 "$here/connection_storm.py" $VIP "$OVERLOAD_SECONDS" >storm.txt &
+    clients+=($!)
     for half in 1 2; do
         ((half == 1)) || lab latency 200 "$primary,$VIP" "${standbys[@]}"
         for ((end = SECONDS + OVERLOAD_SECONDS / 2; SECONDS < end; outages++)); do
@@ -273,7 +275,8 @@ overload() {
     on_all 'systemctl stop drill-load'
     finish '.timelines == 1'
     [[ $(releases) == 0 ]]
-    echo "no failover in $OVERLOAD_SECONDS s of CPU overload with $outages outages of 2 s" >&3
+    echo "no failover in $OVERLOAD_SECONDS s of CPU overload with $outages outages of 2 s; $(<storm.txt)" >&3
+    grep -q ' [1-9][0-9]* refused' storm.txt
 }
 
 # Leads to the settings of an earlier release and back, with one apply each.
