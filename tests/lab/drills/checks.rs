@@ -55,6 +55,8 @@ fn vip_checker(stage: &mut Stage) -> Result<String> {
     let drift = stage.expect(2, &["drift-check"])?;
     ensure!(drift.stdout.contains("hacluster-checker.service"), "{}", drift.describe());
     stage.expect(0, &["apply", "--auto-approve"])?;
+    // A primary that lacks the VIP for several seconds hands over.
+    let primary = stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     stage.lab.sh(&primary, HAS_VIP)?;
     Ok("kept in a restart and a crash; released when frozen or stopped; the watchdog and apply recover"
         .to_owned())

@@ -59,12 +59,13 @@ pub fn passes_ssh_audit(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
 
 /// For each service: Debian's packaged unit, hacluster's unit, and the highest acceptable exposure
 /// score from `systemd-analyze security`.
-const UNITS: [(&str, &str, f64); 12] = [
+const UNITS: [(&str, &str, f64); 13] = [
     ("etcd", "etcd-patroni@.service", 5.0),
     ("etcd", "etcd-leader.service", 5.0),
     ("patroni", "patroni.service", 7.0),
     ("patroni", "patroni-wake-replica.service", 7.0),
     ("patroni", "hacluster-checker.service", 5.0),
+    ("patroni", "hacluster-commit-check.service", 5.0),
     ("dnsmasq", "dnsmasq.service", 7.0),
     ("keepalived", "keepalived.service", 7.0),
     ("chrony", "chrony.service", 7.0),

@@ -52,13 +52,15 @@ END
 }
 
 on() { lab enter "$1" sh -ec "cd /; $2"; }
+find_primary() { hacluster --json status | jq -er 'select(.type == "status").patroni_leader.name'; }
 as_postgres() { lab enter "$1" runuser -u postgres -- psql -XAtq -c "$2"; }
 
 # Every service restarts, a query has no OOM protection, and a sort cannot fill a disk that is nearly full.
 protections() {
-    local unit primary
-    primary=$(hacluster --json status | jq -r 'select(.type == "status").patroni_leader')
-    for unit in $(on "$primary" 'cat /var/lib/hacluster/ledger.json' | grep -oP 'unit:\K[^"]+\.service' | grep -vx chrony.service); do
+    local unit units primary
+    primary=$(find_primary)
+    units=$(on "$primary" 'cat /var/lib/hacluster/ledger.json' | grep -oP 'unit:\K[^"]+\.service' | grep -vx chrony.service)
+    for unit in $units; do
         [[ $(on "$primary" "systemctl show -P Type,Restart $unit") =~ always|oneshot ]]
     done
     prints 0 PG_OOM_ADJUST_FILE=/proc/self/oom_score_adj on "$primary" 'cat /proc/$(head -n 1 /var/lib/postgresql/*/cold/postmaster.pid)/environ | tr "\0" " "'
@@ -66,6 +68,19 @@ protections() {
     prints 1 'canceling statement' as_postgres "$primary" \
         "select count(*) from (select repeat(md5(g::text), 50) r from generate_series(1, 400000) g order by 1 offset 0) s where r <> ''"
     on "$primary" 'rm /var/lib/filler; ! journalctl -u patroni | grep "No space left"'
+}
+
+# Soon after a replacement, a hung primary is kept, and only reported.
+no_chain() {
+    local primary postmaster
+    primary=$(find_primary)
+    postmaster=$(on "$primary" 'head -n 1 /var/lib/postgresql/*/cold/postmaster.pid')
+    on "$primary" "etcdctl put /hac/cold/replaced former; kill -STOP $postmaster; sleep 10"
+    prints 2 "the primary on $primary cannot commit: its postmaster accepts no connections" hacluster status
+    prints 0 'former was replaced within the last ten minutes' hacluster logs commit-check --on "$primary"
+    on "$primary" "kill -CONT $postmaster"
+    eventually hacluster status
+    [[ $(find_primary) == "$primary" ]]
 }
 
 known_faults() { rounds cases "$here/all-layouts.txt" "$here/$LAYOUT.txt"; }
