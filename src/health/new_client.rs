@@ -77,6 +77,13 @@ pub(super) fn member_problem(cluster: &StatusContext<'_>, host: &str) -> Option<
     })
 }
 
+/// The query starts on the primary's local socket, so a postmaster that hangs leaves it without a result.
+fn has_local_timeout(cluster: &StatusContext<'_>, primary: &str) -> bool {
+    let is_timeout = |output: &str| !output.starts_with('@') && output.contains("timeout expired");
+    cluster.hosts_with_timeout(PROGRAM).contains(&primary)
+        || cluster.query_output(primary, PROGRAM).is_some_and(is_timeout)
+}
+
 pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let mut section = StatusSection::default();
     let Some(primary) = cluster.view.services.patroni.leader_host() else { return section };
@@ -89,11 +96,7 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         .map(parse)
         .collect();
     let HealthFindings { problems, unknown } = &mut section.findings;
-    // The query starts on the primary's local socket, so a postmaster that hangs leaves it without a result.
-    let is_local_timeout = |output: &str| !output.starts_with('@') && output.contains("timeout expired");
-    if cluster.hosts_with_timeout(PROGRAM).contains(&primary)
-        || cluster.query_output(primary, PROGRAM).is_some_and(is_local_timeout)
-    {
+    if has_local_timeout(cluster, primary) {
         unknown.push(format!("a new connection to the primary on {primary} timed out"));
     }
     for (connection, refusal, error) in results.iter().flatten() {

@@ -73,13 +73,9 @@ async fn send_request(
     if let LeaderAction::Switchover(to) = action {
         candidates::wait_for_lag(ui, to, &connect::probers_for(&reached), &needs, &mut observed).await;
     }
-    let leader = GroupId::PATRONI.leader_host(&observed.view);
-    // Maintenance mode must work without a primary, because the user may have stopped the primary manually.
-    let member =
-        || workspace.hosts.iter().find(|host| host.has("patroni") && reached.ok.contains_key(&host.name));
-    let fallback =
-        matches!(action, LeaderAction::Maintenance(..)).then(member).flatten().map(|host| host.name.clone());
-    let leader = leader.or(fallback).ok_or_else(|| unsafe_state_error("PostgreSQL has no primary"))?;
+    let mut members = workspace.names_with_role("patroni");
+    members.retain(|name| reached.ok.contains_key(*name));
+    let leader = recipient(action, &observed, &members)?;
     let request = action.to_request(workspace, &observed, &leader)?;
     // Prompting before the hosts are locked is safe: Patroni rejects the request if the roles change in the
     // meantime.
@@ -92,9 +88,7 @@ async fn send_request(
             .await?;
     match action {
         LeaderAction::Reinit(member) => prepare_reinit(ui, &hosts, member).await?,
-        LeaderAction::Restart(member) if reached.ok.contains_key(member) => {
-            await_copies(&hosts, member).await?;
-        }
+        LeaderAction::Restart(member) if members.contains(&member) => await_copies(&hosts, member).await?,
         _ => {}
     }
     let entry = HistoryEntry::start(ui, workspace, &request.command);
@@ -104,21 +98,26 @@ async fn send_request(
             announce_switchover(ui, &hosts, &leader).await?;
         }
         request.send(&hosts, &leader).await.map_err(|why| Failure::on_host(&leader, why.trim()))?;
-        match &request.candidate {
-            Some(name) => {
-                new_primary::require(name, &connect::probers_for(&reached), &needs, &mut observed).await
-            }
-            None => Ok(()),
-        }
+        let Some(name) = &request.candidate else { return Ok(()) };
+        new_primary::require(name, &connect::probers_for(&reached), &needs, &mut observed).await
     };
     entry.finish(sent.await)?;
     if let LeaderAction::Maintenance(command) = action {
-        let members = workspace.names_with_role("patroni").into_iter();
-        let members = members.filter(|name| reached.ok.contains_key(*name));
-        maintenance_timer::reset_resume_timers(&hosts, members, command).await?;
+        maintenance_timer::reset_resume_timers(&hosts, members.into_iter(), command).await?;
     }
     let seconds = started.elapsed().as_secs_f64();
     Ok(ui.print_success(&format!("{} ({seconds:.0} s)\n", request.success_message))?)
+}
+
+/// Returns the primary. Maintenance mode must work without one, because the user may have stopped it manually.
+fn recipient(
+    action: LeaderAction<'_>,
+    observed: &ObservedState,
+    reached: &[&str],
+) -> Result<String, Failure> {
+    let fallback = reached.first().filter(|_| matches!(action, LeaderAction::Maintenance(..)));
+    let leader = GroupId::PATRONI.leader_host(&observed.view).or(fallback.map(ToString::to_string));
+    leader.ok_or_else(|| unsafe_state_error("PostgreSQL has no primary"))
 }
 
 async fn announce_switchover(ui: &Ui, hosts: &LockedHosts, leader: &str) -> Result<(), Failure> {

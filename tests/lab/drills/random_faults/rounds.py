@@ -27,6 +27,7 @@ from cluster import ADDRESSES, INVENTORY, TABLES, hacluster, healed_primary, on,
 from faults import DRAWN_FAULTS, FAULTS, MACHINE_FAULTS
 
 SINGLE_FAULT_SECONDS = 15
+MEDIAN_KINDS, MEDIAN_SECONDS = ("power P", "partition P"), 5
 # Two faults can stop writes until they end.
 LONGEST_FAULT_SECONDS = 35
 HEALING_SECONDS = 180
@@ -199,7 +200,7 @@ class Round:
 
 
 def summarize(results):
-    """Prints the downtime of each kind of single fault to stderr, and the totals to stdout."""
+    """Prints the downtime of each kind of single fault to stderr, and the totals to stdout. Returns the slow kinds."""
     kinds = defaultdict(list)
     for result in results:
         if len(result["faults"]) == 1 and not result["operations"]:
@@ -209,6 +210,7 @@ def summarize(results):
     rows, lost = (sum(result[name] for result in results) for name in ("rows", "lost"))
     longest = max((max(times) for times in kinds.values()), default=0)
     print(f"{len(results)} rounds, {lost} of {rows} rows lost, at most {longest} s without writes after one fault")
+    return [kind for kind in MEDIAN_KINDS if len(kinds[kind]) >= 5 and statistics.median(kinds[kind]) > MEDIAN_SECONDS]
 
 
 def main(command, *arguments):
@@ -229,8 +231,8 @@ def main(command, *arguments):
         with open("rounds.json", "a") as log:
             print(json.dumps(results[-1]), file=log)
         print(f"  {json.dumps(results[-1])}", file=sys.stderr, flush=True)
-    summarize(results)
-    failures = [f"{one['name']} ({one['round']}): {', '.join(one['problems'])}" for one in results if one["problems"]]
+    failures = [f"{kind}: the median exceeds {MEDIAN_SECONDS} s" for kind in summarize(results)]
+    failures += [f"{one['name']} ({one['round']}): {', '.join(one['problems'])}" for one in results if one["problems"]]
     sys.exit("\n".join(failures) or None)
 
 

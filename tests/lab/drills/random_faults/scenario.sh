@@ -84,6 +84,13 @@ no_chain() {
 }
 
 known_faults() { rounds cases "$here/all-layouts.txt" "$here/$LAYOUT.txt"; }
+
+lost_primaries() {
+    local steps=()
+    for _ in $(seq $((ROUNDS / 25 + 1))); do steps+=('power P; limit 10' 'partition P; limit 10'); done
+    rounds run "${steps[@]}"
+}
+
 random_faults() { rounds draw "$SEED" "$ROUNDS"; }
 
 run_phases "${@:4}"
