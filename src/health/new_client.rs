@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::printed_command::HACLUSTER;
+use crate::component::patroni::commit_check;
 use crate::facts::Needs;
 use crate::facts::services::sql::SqlQuery;
 use crate::inventory::{Host, Inventory};
@@ -96,12 +97,13 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         .map(parse)
         .collect();
     let HealthFindings { problems, unknown } = &mut section.findings;
-    if has_local_timeout(cluster, primary) {
+    let is_timeout_explained = commit_check::failure(cluster, primary).is_some();
+    if !is_timeout_explained && has_local_timeout(cluster, primary) {
         unknown.push(format!("a new connection to the primary on {primary} timed out"));
     }
     for (connection, refusal, error) in results.iter().flatten() {
         let remedy = match (*connection, refusal) {
-            (_, Refusal::TimedOut) if results.len() == 1 => {
+            (_, Refusal::TimedOut) if results.len() == 1 && !is_timeout_explained => {
                 unknown.push(format!("a new {connection} connection to PostgreSQL timed out"));
                 continue;
             }

@@ -14,7 +14,8 @@ is_shutdown_overdue() {
 # promotion, the segments that earlier primaries did not archive are therefore queued, as far as pg_wal still has them.
 queue_missing_segments() {
     archived=$(timeout 30 pgbackrest --stanza="$stanza" repo-ls --recurse "archive/$stanza") || return
-    archived=$(printf '%s\n' "$archived" | sed -n 's|.*/\([0-9A-F]\{24\}\)-.*|\1|p')
+    # An interrupted push leaves a temporary file.
+    archived=$(printf '%s\n' "$archived" | sed -n '/\.tmp$/d; s|.*/\([0-9A-F]\{24\}\)-.*|\1|p')
     [ -n "$archived" ] || return 0
     for history in pg_wal/????????.history; do :; done
     for path in pg_wal/????????????????????????; do

@@ -444,7 +444,8 @@ fn a_promotion_queues_the_segments_that_the_archive_lacks() {
         fs::write(status.join(format!("{segment}.done")), "").unwrap();
     }
     let pgbackrest = format!(
-        "[ $2 = repo-ls ] && mkdir failed-once && exit 49; echo 17-1/0000000100000000/{archived}-c348.gz"
+        "[ $2 = repo-ls ] && mkdir failed-once && exit 49
+        printf '17-1/0000000100000000/%s\\n' {archived}-c348.gz {missing}-0fea.gz.pgbackrest.tmp"
     );
     let queued = || segments.each_ref().map(|segment| status.join(format!("{segment}.ready")).exists());
     assert_eq!(run_archive_command(data.path(), &pgbackrest, "pg_wal/000000020000000000000005"), Some(0));

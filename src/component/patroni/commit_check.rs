@@ -13,11 +13,14 @@ pub(crate) fn add_needs(host: &Host, needs: &mut Needs) {
     }
 }
 
+/// Returns why the primary on `host` cannot commit.
+pub(crate) fn failure<'a>(cluster: &'a StatusContext<'_>, host: &str) -> Option<&'a str> {
+    cluster.query_output(host, PROGRAM).map(str::trim).filter(|text| !text.is_empty())
+}
+
 pub(super) fn add_status(cluster: &StatusContext<'_>, section: &mut StatusSection) {
     for Host { name, .. } in cluster.hosts_with_role("patroni") {
-        if let Some(reason) =
-            cluster.query_output(name, PROGRAM).map(str::trim).filter(|text| !text.is_empty())
-        {
+        if let Some(reason) = failure(cluster, name) {
             section.findings.problems.push(format!(
                 "the primary on {name} cannot commit: {reason}; see `{HACLUSTER} logs commit-check --on {name}`"
             ));

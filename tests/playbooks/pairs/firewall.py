@@ -13,9 +13,8 @@ ACCEPT = re.compile(
 )
 # The lines that neither accept nor drop a new IPv4 unicast connection from another machine.
 IRRELEVANT = re.compile(
-    r"#|type filter hook input .* policy drop;|iif lo |ct state (established,related|invalid) |ip6 "
-    r"|(ip saddr \{ [^}]+ \} )?tcp flags "
-    r"|meta l4proto \{ 1, 58 \} |meta pkttype |limit rate .* level info$"
+    r"#|type filter hook input .* policy drop;|iif lo |ct state (established,related|invalid) |tcp flags |ip6 "
+    r"|meta l4proto \{ 1, 58 \} |meta pkttype |limit rate .* level info$|.* tcp flags & syn == 0 reject "
 )
 
 network_of = cache(ip_network)

@@ -144,7 +144,7 @@ class Round:
         if "apply" in results and results["apply"].returncode:
             hacluster("apply", "--auto-approve", "--no-diff", check=True)
         if "backup" in results and results["backup"].returncode:
-            is_done = wait_for(lambda: not hacluster("backup", "now").returncode, 60)
+            is_done = wait_for(lambda: not hacluster("backup", "now", "--full").returncode, 60)
             self.require(is_done, "backups still fail")
         if "patch" in results:
             for node in ADDRESSES:

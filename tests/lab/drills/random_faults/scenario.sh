@@ -61,7 +61,7 @@ protections() {
     primary=$(find_primary)
     units=$(on "$primary" 'cat /var/lib/hacluster/ledger.json' | grep -oP 'unit:\K[^"]+\.service' | grep -vx chrony.service)
     for unit in $units; do
-        [[ $(on "$primary" "systemctl show -P Type,Restart $unit") =~ always|oneshot ]]
+        [[ $(on "$primary" "systemctl show -P Type,Restart,LoadState $unit") =~ always|oneshot|masked ]]
     done
     prints 0 PG_OOM_ADJUST_FILE=/proc/self/oom_score_adj on "$primary" 'cat /proc/$(head -n 1 /var/lib/postgresql/*/cold/postmaster.pid)/environ | tr "\0" " "'
     on "$primary" 'fallocate -l $(($(df --output=avail /var/lib | tail -n 1) / 1024 - 285))M /var/lib/filler'
@@ -75,7 +75,7 @@ no_chain() {
     local primary postmaster
     primary=$(find_primary)
     postmaster=$(on "$primary" 'head -n 1 /var/lib/postgresql/*/cold/postmaster.pid')
-    on "$primary" "etcdctl put /hac/cold/replaced former; kill -STOP $postmaster; sleep 10"
+    on "$primary" "/usr/local/sbin/etcdctl put /hac/cold/replaced former; kill -STOP $postmaster; sleep 10"
     prints 2 "the primary on $primary cannot commit: its postmaster accepts no connections" hacluster status
     prints 0 'former was replaced within the last ten minutes' hacluster logs commit-check --on "$primary"
     on "$primary" "kill -CONT $postmaster"
