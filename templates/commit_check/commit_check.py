@@ -11,13 +11,14 @@ import time
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
+from threading import Thread
 
 import psutil
 import psycopg2
 import yaml
 from commit_probe import DISK_FULL, INTERVAL, TICK, CommitProbe, Diagnosis, Durations
 from replacement import hand_over, kill_server, replace_hung_primary
-from temporary_files import cancel_largest_query
+from temporary_files import guard_disk
 from voter_tracker import VoterTracker
 
 from hacluster_clients import (
@@ -88,6 +89,7 @@ class Server:
         self.postmaster, self.data = psutil.Process(pid), data
         self.probe, self.voters, self.durations = CommitProbe(self.postmaster, data), VoterTracker(), Durations()
         self.acted, self.obstacle = 0.0, ""
+        Thread(target=guard_disk, args=(self.postmaster, data), daemon=True).start()
 
     def act(self, config: Json, dynamic: Json, diagnosis: Diagnosis) -> None:
         # Slow commits indicate a load that also fails keepalived's check.
@@ -135,9 +137,6 @@ class Server:
         PROMOTION_MARKER.unlink()
 
     def check(self, config: Json, report: Report) -> None:
-        # A query can end while its files are listed.
-        with suppress(OSError, psutil.Error):
-            cancel_largest_query(self.postmaster, self.data)
         if (self.data / "standby.signal").exists():
             report.end()
             if PROMOTION_MARKER.exists():

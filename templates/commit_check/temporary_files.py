@@ -6,13 +6,17 @@
 import re
 import shutil
 import signal
+import time
 from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
 
 # With more free space than this, no query is canceled.
 AMPLE_BYTES = 5 << 30
+# No query writes faster than half of this.
+BYTES_PER_SECOND = 4 << 30
 
 
 def cancel_largest_query(postmaster: psutil.Process, data: Path) -> None:
@@ -29,3 +33,14 @@ def cancel_largest_query(postmaster: psutil.Process, data: Path) -> None:
         if size > free and (backend := psutil.Process(pid)).ppid() == postmaster.pid:
             print(f"canceling the query of process {pid}: its temporary files would fill the disk", flush=True)
             backend.send_signal(signal.SIGINT)
+
+
+def guard_disk(postmaster: psutil.Process, data: Path) -> None:
+    """The less space is left, the more often it checks."""
+    while postmaster.is_running():
+        pause = 1.0
+        # A query can end while its files are listed.
+        with suppress(OSError, psutil.Error):
+            pause = min(max(shutil.disk_usage(data).free / BYTES_PER_SECOND, 0.05), 1)
+            cancel_largest_query(postmaster, data)
+        time.sleep(pause)
