@@ -68,8 +68,9 @@ class Durations:
         self.seconds: dict[str, float] = defaultdict(float)
         self.values: dict[str, object] = {}
 
-    def of(self, name: str, is_true: bool) -> float:
-        self.seconds[name] = self.seconds[name] + TICK if is_true else 0
+    def of(self, name: str, is_true: bool, is_excused: bool = False) -> float:
+        """An excused tick neither adds to the duration nor ends it."""
+        self.seconds[name] = self.seconds[name] + (0 if is_excused else TICK) if is_true else 0
         return self.seconds[name]
 
     def of_value(self, name: str, value: object) -> float:
@@ -130,11 +131,12 @@ class CommitProbe:
         waited, space = oldest.age if oldest else 0, os.statvfs(self.data)
         full = self.durations.of("full", space.f_blocks > 0 and space.f_bavail * space.f_frsize < MIN_FREE_BYTES)
         errors = self.durations.of("error", bool(self.error))
+        is_connecting = bool(oldest and waited and not oldest.is_connected)
         # A runnable postmaster waits for a CPU, or works through a queue of connections.
-        is_late = waited > 0 and self.postmaster.status() != psutil.STATUS_RUNNING
-        is_connecting = is_late and oldest and not oldest.is_connected
-        idle = self.durations.of_value("idle", self.postmaster.num_ctx_switches() if is_connecting else None)
-        silent = self.durations.of("silent", is_late and not self.wal.has_advanced())
+        is_busy = is_connecting and self.postmaster.status() == psutil.STATUS_RUNNING
+        switches = self.postmaster.num_ctx_switches() if is_connecting and not is_busy else None
+        idle = self.durations.of_value("idle", switches)
+        silent = self.durations.of("silent", waited > 0 and not self.wal.has_advanced(), is_excused=is_busy)
         if full:
             return Diagnosis(full, full + FULL_HEAD_START, DISK_FULL)
         if idle > 1 and idle + TICK >= silent:

@@ -1,5 +1,6 @@
 """Tests when the commit check reports a primary, replaces it, and confirms its voters."""
 
+import itertools
 import tempfile
 import unittest
 from contextlib import suppress
@@ -20,10 +21,11 @@ RUNNING = {"state": "running"}
 
 
 class ProbeTest(unittest.TestCase):
-    def diagnose(self, status=psutil.STATUS_SLEEPING, has_wal=False, is_scheduled=True, **attempt):
+    def diagnose(self, *states, has_wal=False, is_scheduled=True, **attempt):
         """Returns the diagnosis after ten seconds in which every attempt has the given state."""
         switches = iter(range(100)).__next__ if is_scheduled else lambda: 7
-        probe = commit_probe.CommitProbe(mock.Mock(status=lambda: status, num_ctx_switches=switches), Path("/"))
+        status = itertools.cycle(states or [psutil.STATUS_SLEEPING]).__next__
+        probe = commit_probe.CommitProbe(mock.Mock(status=status, num_ctx_switches=switches), Path("/"))
         probe.wal.has_advanced = lambda: has_wal
         fields = {"age": 0, "error": "", "commit": None, "is_connected": False, "is_overtaken": False}
         fields |= {"is_alive": lambda: "error" not in attempt} | attempt
@@ -38,6 +40,11 @@ class ProbeTest(unittest.TestCase):
         stopped = self.diagnose(psutil.STATUS_STOPPED, has_wal=True, is_scheduled=False)
         self.assertEqual(stopped, (True, True, "its postmaster accepts no connections"))
         self.assertEqual(self.diagnose(is_connected=True, is_scheduled=False), (True, True, "it writes no WAL"))
+
+    def test_clients_that_keep_connecting_do_not_hide_a_disk_that_does_not_write(self):
+        states = [psutil.STATUS_SLEEPING] * 9 + [psutil.STATUS_RUNNING]
+        self.assertEqual(self.diagnose(*states), (True, True, "it writes no WAL"))
+        self.assertEqual(self.diagnose(psutil.STATUS_RUNNING, is_connected=True), (True, True, "it writes no WAL"))
 
     def test_overload_is_reported_but_is_not_a_hang(self):
         self.assertEqual(self.diagnose(psutil.STATUS_RUNNING, is_scheduled=False)[:2], (True, False))
