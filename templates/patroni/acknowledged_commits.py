@@ -63,6 +63,8 @@ where backend_type = 'client backend' and xact_start is not null and pid <> pg_b
     and exists (select from pg_stat_activity where backend_type = 'startup'
                 and (wait_event_type in ('Lock', 'BufferPin') or wait_event ~ '^RecoveryConflict'))"""
 RECEIVER = "select pid from pg_stat_activity where backend_type = 'walreceiver'"
+RESPONDS = """select pg_get_wal_replay_pause_state() = 'paused'
+    or exists (select from pg_stat_activity where backend_type = 'startup' and wait_event = 'RestoreCommand')"""
 FLUSHED = "select application_name, flush_lsn - '0/0' from pg_stat_replication where flush_lsn is not null"
 
 
@@ -166,11 +168,12 @@ def is_replaying(own: connection) -> bool:
     """Returns whether the startup process responds, after ending the queries and the receiver that it may wait for."""
     for (receiver,) in query(own, RECEIVER):
         end_process(own, receiver)
-    query(own, "select pg_wal_replay_pause()")
     try:
         for _ in attempts(REPLAY_SECONDS, POLL_INTERVAL):
+            # A startup process that switches between sources of WAL can miss a single request.
+            query(own, "select pg_wal_replay_pause()")
             query(own, END_CONFLICTS)
-            if query(own, "select pg_get_wal_replay_pause_state()")[0][0] == "paused":
+            if query(own, RESPONDS)[0][0]:
                 return True
         return False
     finally:

@@ -121,6 +121,20 @@ class HookTest(unittest.TestCase):
             self.assertEqual(self.promote(safe, {})[0], 5)
             self.assertIn('"leader": "b"', safe.written["sync"])
 
+    def test_replay_is_stuck_only_if_it_ignores_repeated_requests(self):
+        def is_replaying(missed):
+            statements = []
+
+            def query(_server, statement):
+                statements.append(statement)
+                is_paused = statements.count("select pg_wal_replay_pause()") > missed
+                return [(is_paused,)] if "pause_state" in statement else []
+
+            with mock.patch.multiple(acknowledged_commits, query=query, REPLAY_SECONDS=0.5):
+                return acknowledged_commits.is_replaying(None)
+
+        self.assertEqual([is_replaying(missed) for missed in (1, 1000)], [True, False])
+
     def test_a_voter_stops_once_enough_others_have_its_wal(self):
         for flushed, count, lagging in [
             ({}, 1, []),
