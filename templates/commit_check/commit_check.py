@@ -29,6 +29,7 @@ from hacluster_clients import (
     dynamic_config,
     has_quorum_commit,
     notify_systemd,
+    own_name,
     patroni_config,
     wake_patroni,
 )
@@ -56,7 +57,7 @@ def lacks_vip() -> bool:
     router = database_router()
     return bool(
         router
-        and f" {router.address}\n" not in Path("/proc/net/fib_trie").read_text()
+        and not router.is_held()
         and time.time() - router.configured > NEW_VIP_SECONDS
         and not is_run_in_progress()
     )
@@ -130,7 +131,8 @@ class Server:
             startup = None
         if self.durations.of_value("replay", startup and startup.io_counters()) < HANG_SECONDS:
             return
-        if PatroniKeys(config, 1).get_all()["leader"].value == config["name"]:
+        keys = PatroniKeys(config, 1).get_all()
+        if keys["leader"].value == own_name(config, keys):
             print("killing PostgreSQL, because its promotion makes no progress", flush=True)
             kill_server(self.postmaster)
             wake_patroni(config)

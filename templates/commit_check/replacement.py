@@ -15,6 +15,7 @@ from hacluster_clients import (
     has_quorum_commit,
     member_addresses,
     member_fields,
+    own_name,
     run_as_postgres,
     wake_patroni,
 )
@@ -64,7 +65,7 @@ def replace_hung_primary(config: Json, postmaster: psutil.Process, seconds: floa
     # This node's etcd member may share the disk.
     etcd = PatroniKeys(config, 1, is_own_member_last=True)
     keys = etcd.get_all()
-    successors(etcd, keys, config["name"])
+    successors(etcd, keys, own_name(config, keys))
     record_replacement(etcd, keys, seconds)
     print(f"killing PostgreSQL, because {reason}", flush=True)
     kill_server(postmaster)
@@ -84,7 +85,7 @@ def can_hold_vip(config: Json, address: str) -> bool:
 def hand_over(config: Json, reason: str, needs_vip: bool) -> None:
     etcd = PatroniKeys(config, 1)
     keys = etcd.get_all()
-    names = successors(etcd, keys, config["name"])
+    names = successors(etcd, keys, own_name(config, keys))
     able = (name for name in names if not needs_vip or can_hold_vip(config, member_addresses(keys)[name]))
     if not (candidate := next(able, None)):
         raise Failure("no standby could hold the VIP")
@@ -92,4 +93,4 @@ def hand_over(config: Json, reason: str, needs_vip: bool) -> None:
     print(f"handing over to {candidate}, because {reason}", flush=True)
     # Patroni responds after the switchover, and not with JSON.
     with suppress(OSError):
-        call_patroni(config, "POST", "/switchover", {"leader": config["name"], "candidate": candidate}, 3)
+        call_patroni(config, "POST", "/switchover", {"leader": keys["leader"].value, "candidate": candidate}, 3)

@@ -6,7 +6,7 @@ from contextlib import closing
 
 from commit_probe import TICK, Commit
 
-from hacluster_clients import CONFIRMED_KEY, EtcdKey, PatroniKeys, SyncState, connect_as_superuser, query, wake_patroni
+from hacluster_clients import CONFIRMED_KEY, EtcdKey, PatroniKeys, SyncState, connect_as_superuser, own_name, query, wake_patroni
 from hacluster_node import Json, attempts
 
 # A sender that cannot send its error message needs a second signal.
@@ -49,7 +49,8 @@ class VoterTracker:
             return
         self.confirmed_names = None
         etcd = PatroniKeys(config, 1)
-        key = etcd.get_all()["sync"]
+        keys = etcd.get_all()
+        key = keys["sync"]
         sync = SyncState.parse(key)
         required = len(sync.voters) - sync.quorum
         with closing(connect_as_superuser(config)) as server:
@@ -58,7 +59,7 @@ class VoterTracker:
             counts = (
                 query(server, COPIES, names=sorted(sync.voters), lsn=self.candidate[1]) for _ in attempts(0.1, 0.02)
             )
-            if sync.leader != config["name"] or not any(count >= required for ((count,),) in counts):
+            if sync.leader != own_name(config, keys) or not any(count >= required for ((count,),) in counts):
                 return
         # Until the setting and the key agree, Patroni changes the key again.
         names = set(re.findall(r'[^",*]+', commit.standby_names.partition("(")[2][:-1]))

@@ -28,6 +28,7 @@ from hacluster_clients import (
     connect_as_superuser,
     member_addresses,
     member_fields,
+    own_name,
     query,
     request_patroni,
     run_as_postgres,
@@ -261,7 +262,9 @@ def require_lock(name: str, keys: dict[str, EtcdKey]) -> None:
 
 def gather_commits(config: Json, etcd: PatroniKeys) -> None:
     """Raises Failure unless this member has every commit that the former primary has acknowledged, or ever can."""
-    name, keys = config["name"], etcd.get_all()
+    keys = etcd.get_all()
+    name = own_name(config, keys)
+    config = config | {"name": name}
     require_lock(name, keys)
     if keys[FORCED_KEY].value == name:
         etcd.commit({}, etcd.delete(FORCED_KEY))
@@ -290,10 +293,10 @@ def await_copies(config: Json, count: int, seconds: float) -> None:
     # A member that does not stream confirms no commits.
     with suppress(psycopg2.Error, OSError, IndexError), closing(connect_as_superuser(config)) as own:
         upstream, wanted = query(own, "select sender_host, flushed_lsn - '0/0' from pg_stat_wal_receiver")[0]
-        cluster = request_patroni(
-            f"https://{config['restapi']['connect_address']}/cluster", verifying_tls(PATRONI_CA), 2
-        )
-        others = {one["name"] for one in cluster["members"] if not one.get("tags", {}).get("nosync")} - {config["name"]}
+        address = config["restapi"]["connect_address"]
+        cluster = request_patroni(f"https://{address}/cluster", verifying_tls(PATRONI_CA), 2)
+        peers = (one for one in cluster["members"] if one.get("host") != address.rpartition(":")[0])
+        others = {one["name"] for one in peers if not one.get("tags", {}).get("nosync")}
         with closing(connect_as_superuser(config, upstream)) as primary:
             for _ in attempts(seconds, 0.1):
                 flushed = {name: lsn for name, lsn in query(primary, FLUSHED) if name in others}

@@ -13,6 +13,7 @@ import errno
 import json
 import os
 import socket
+import struct
 import sys
 import threading
 import time
@@ -28,6 +29,7 @@ from hacluster_clients import (
     PatroniKeys,
     SyncState,
     WalActivity,
+    database_router,
     notify_systemd,
     patroni_config,
     verifying_tls,
@@ -40,6 +42,9 @@ ECHO_REPLY = b"\x00\x00\x97\x9e\x68\x61\x00\x00"
 VOTE_SECONDS = 5
 # A member that has been silent for this long is ignored, once etcd shows that it does not hold the leader lock.
 ACTIVE_SECONDS = 30
+# A fenced primary has given up the VIP after this time.
+OVERLAP_SECONDS = 30
+ETH_P_ARP = 0x0806
 NO_RULES = "add table ip hacluster_fence; delete table ip hacluster_fence\n"
 RULES = """table ip hacluster_fence {
     chain output { type filter hook output priority -1; ip daddr { %s } tcp dport { %s } reject with tcp reset; }
@@ -98,6 +103,17 @@ def reset_connections(addresses: list[str], ports: list[int], *options: str) -> 
         raise Failure(f"nft failed: {result.stdout.strip()}")
 
 
+def announce_vip() -> None:
+    """Sends a gratuitous ARP request if this node holds the database VIP."""
+    if not (router := database_router()) or not router.is_held():
+        return
+    with suppress(OSError), socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as link:
+        link.bind((router.interface, 0))
+        mac, vip = link.getsockname()[4], socket.inet_aton(router.address)
+        request = struct.pack("!HHBBH6s4s6s4s", 1, 0x0800, 6, 4, 1, mac, vip, b"", vip)
+        link.sendto(request, (router.interface, ETH_P_ARP, 0, 0, b"\xff" * 6))
+
+
 def obstacle(keys: dict[str, EtcdKey]) -> str | None:
     """Returns why the leader lock must be left to expire."""
     leader = keys["leader"]
@@ -133,6 +149,7 @@ class Agent:
         self.votes: dict[Peer, float] = {}
         self.session: PatroniKeys | None = None
         self.logged: set[str] = set()
+        self.standby_at = float("-inf")
 
     def log(self, message: str) -> None:
         if message not in self.logged:
@@ -169,8 +186,16 @@ class Agent:
             for peer in frozen:
                 peer.is_frozen = False
 
+    def defend_vip(self) -> None:
+        """Clients that still reach a fenced primary follow its ARP packets, and would stay with it for half a minute."""
+        if os.path.exists(self.settings["standby_signal"]):
+            self.standby_at = time.monotonic()
+        elif time.monotonic() - self.standby_at < OVERLAP_SECONDS:
+            announce_vip()
+
     def probe_forever(self) -> None:
         while True:
+            self.defend_vip()
             for peer in self.peers:
                 peer.probe()
             if self.suspects or any(map(self.is_suspect, self.peers)):

@@ -133,6 +133,9 @@ class VirtualRouter(NamedTuple):
     # The time of the last change to keepalived's configuration.
     configured: float
 
+    def is_held(self) -> bool:
+        return f" {self.address}\n" in Path("/proc/net/fib_trie").read_text()
+
 
 def database_router() -> VirtualRouter | None:
     """Returns nothing on a node without a database VIP."""
@@ -198,6 +201,13 @@ def member_fields(keys: dict[str, EtcdKey]) -> dict[str, Json]:
     """Returns what each member with a running Patroni has published, by its name."""
     found = {name.removeprefix("members/"): key for name, key in keys.items() if name.startswith("members/")}
     return {name: json.loads(key.value) for name, key in found.items() if key.value}
+
+
+def own_name(config: Json, keys: dict[str, EtcdKey]) -> str:
+    """Returns the name of this node's running Patroni. A new name in the configuration needs a restart."""
+    url = f"https://{config['restapi']['connect_address']}/"
+    names = [name for name, fields in member_fields(keys).items() if fields.get("api_url", "").startswith(url)]
+    return max(names, key=lambda name: keys[f"members/{name}"].created, default=str(config["name"]))
 
 
 def member_addresses(keys: dict[str, EtcdKey]) -> dict[str, str]:

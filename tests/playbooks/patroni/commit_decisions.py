@@ -13,7 +13,7 @@ import replacement
 import temporary_files
 import voter_tracker
 from commit_probe import Commit
-from etcd_keys import QUORUM, FakeEtcd, cluster
+from etcd_keys import QUORUM, FakeEtcd, cluster, config_of
 
 from hacluster_node import Failure
 
@@ -71,7 +71,7 @@ class ReplacementTest(unittest.TestCase):
         with mock.patch.multiple(replacement, PatroniKeys=lambda *_, **__: etcd, wake_patroni=mock.Mock()):
             postmaster = mock.Mock(children=lambda recursive: [])
             with suppress(Failure):
-                replacement.replace_hung_primary({"name": "a"}, postmaster, seconds, "")
+                replacement.replace_hung_primary(config_of("a"), postmaster, seconds, "")
         return postmaster.kill.called, "leader" in etcd.deleted
 
     def test_a_primary_is_killed_only_if_a_standby_can_take_over_safely(self):
@@ -106,7 +106,7 @@ class VoterTest(unittest.TestCase):
             self.query.side_effect = lambda *_, lsn=None, at=(position, flushed), **__: [
                 [at[1] >= lsn if lsn else at[0]]
             ]
-            tracker.confirm({"name": "a"}, Commit(0, "ANY 1 (b)", {}))
+            tracker.confirm(config_of("a"), Commit(0, "ANY 1 (b)", {}))
             confirmed.append("confirmed" in self.etcd.written)
         self.assertEqual(confirmed, [False, False, True])
         self.assertEqual(tracker.confirmed_names, "ANY 1 (b)")

@@ -8,6 +8,10 @@ from hacluster_clients import EtcdKey, PatroniKeys, RequestError
 QUORUM = {"synchronous_mode": "quorum"}
 
 
+def config_of(name):
+    return {"name": name, "restapi": {"connect_address": f"{name}:8008"}}
+
+
 def cluster(changes, revision=7):
     values = {
         "leader": "a",

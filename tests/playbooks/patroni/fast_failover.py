@@ -7,9 +7,9 @@ from unittest import mock
 import acknowledged_commits
 import fence
 from acknowledged_commits import Position, lagging_standbys
-from etcd_keys import QUORUM, FakeEtcd, cluster
+from etcd_keys import QUORUM, FakeEtcd, cluster, config_of
 
-from hacluster_clients import EtcdKey
+from hacluster_clients import EtcdKey, own_name
 from hacluster_node import Failure
 
 
@@ -86,7 +86,7 @@ class HookTest(unittest.TestCase):
             STALL_SECONDS=0.05,
             OPTIONAL_SECONDS=0,
         ):
-            acknowledged_commits.gather_commits({"name": "b", "postgresql": {"connect_address": "b:5432"}}, etcd)
+            acknowledged_commits.gather_commits(config_of("b") | {"postgresql": {"connect_address": "b:5432"}}, etcd)
         return own[-1].lsn, detachments
 
     def locked(self, changes, revision=7):
@@ -120,6 +120,12 @@ class HookTest(unittest.TestCase):
         for safe in [etcd(sync("b"), 8), etcd(sync("bc", 1), 2, cluster(sync(""), 5))]:
             self.assertEqual(self.promote(safe, {})[0], 5)
             self.assertIn('"leader": "b"', safe.written["sync"])
+
+    def test_a_renamed_member_keeps_its_name_until_it_restarts(self):
+        renamed, keys = config_of("a") | {"name": "z"}, cluster({})
+        self.assertEqual(own_name(renamed, keys), "a")
+        keys["members/z"] = keys["members/a"]._replace(created=2)
+        self.assertEqual(own_name(renamed, keys), "z")
 
     def test_replay_is_stuck_only_if_it_ignores_repeated_requests(self):
         def is_replaying(missed):

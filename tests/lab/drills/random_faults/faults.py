@@ -5,7 +5,7 @@ from contextlib import closing, contextmanager, suppress
 from threading import Thread
 
 import psycopg2
-from cluster import ADDRESSES, LOGIN, on, run, sql
+from cluster import ADDRESSES, LOGIN, VIP, on, run, sql
 
 UNITS = "patroni* etcd-patroni@* keepalived pgbouncer pgbackrest hacluster-checker hacluster-commit-check hacluster-recorder"
 # A postmaster's children are listed by their titles, and other processes by their unit.
@@ -136,6 +136,15 @@ def fill_disk(node, *_):
     on(node, "rm /var/lib/filler")
 
 
+@contextmanager
+def announce(node, *_):
+    """Sends the gratuitous ARP that keepalived repeats every 30 s."""
+    arp = f"bytes.fromhex('0001080006040001') + (s.getsockname()[4] + socket.inet_aton('{VIP}')) * 2"
+    link = "s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM); s.bind(('host0', 0))"
+    on(node, f'python3 -c "import socket; {link}; s.sendto({arp}, (\'host0\', 0x806, 0, 0, bytes([255] * 6)))"')
+    yield
+
+
 # These faults make a machine unavailable for commands.
 MACHINE_FAULTS = {
     "power": lab_fault("kill {}", "boot {}"),
@@ -153,4 +162,4 @@ DRAWN_FAULTS = MACHINE_FAULTS | {
     "freeze-disk": freeze_disk,
     "fill-disk": fill_disk,
 }
-FAULTS = DRAWN_FAULTS | {"disable": disable}
+FAULTS = DRAWN_FAULTS | {"disable": disable, "announce": announce}

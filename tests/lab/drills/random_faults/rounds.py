@@ -75,7 +75,8 @@ def draw(seed):
         detail = f" {generator.randrange(10000)}" if kind in ("stop", "kill") else ""
         steps += [f"wait {generator.uniform(0, window):.1f}", f"{kind} {role}{detail}"]
         window = 15
-    if not operation and len(faults) == 1:
+    # Every commit waits while a switch of WAL segments crosses the slow link to all standbys.
+    if not operation and len(faults) == 1 and faults != [("throttle", "P")]:
         steps.append(f"limit {SINGLE_FAULT_SECONDS}")
     return "; ".join(steps)
 
