@@ -6,7 +6,16 @@ from contextlib import closing
 
 from commit_probe import TICK, Commit
 
-from hacluster_clients import CONFIRMED_KEY, EtcdKey, PatroniKeys, SyncState, connect_as_superuser, own_name, query, wake_patroni
+from hacluster_clients import (
+    CONFIRMED_KEY,
+    EtcdKey,
+    PatroniKeys,
+    SyncState,
+    connect_as_superuser,
+    own_name,
+    query,
+    wake_patroni,
+)
 from hacluster_node import Json, attempts
 
 # A sender that cannot send its error message needs a second signal.

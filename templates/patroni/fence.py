@@ -1,8 +1,8 @@
 #!/usr/bin/python3 -I
 """Managed by hacluster. Releases the leader lock early if the primary's machine is unreachable or frozen.
 
-The votes and the firewall rule decide only how soon a failover starts. Its safety rests on the transaction that releases
-the lock, and on `patroni-promotion`, which waits until the former primary can no longer get a commit confirmed.
+The votes and the firewall rule decide only how soon a failover starts. Its safety rests on the transaction that
+releases the lock, and on `patroni-promotion`, which waits until the former primary cannot get a commit confirmed.
 
 Argument: the settings file.
 """
@@ -187,7 +187,7 @@ class Agent:
                 peer.is_frozen = False
 
     def defend_vip(self) -> None:
-        """Clients that still reach a fenced primary follow its ARP packets, and would stay with it for half a minute."""
+        """Clients that still reach a fenced primary follow its ARP packets, and would stay with it for 30 s."""
         if os.path.exists(self.settings["standby_signal"]):
             self.standby_at = time.monotonic()
         elif time.monotonic() - self.standby_at < OVERLAP_SECONDS:

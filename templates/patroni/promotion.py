@@ -5,7 +5,7 @@ PostgreSQL takes the next timeline for which it has no history file. If a new pr
 file, its successor would take the same number. Each promotion therefore reserves its number in etcd, and writes a
 placeholder history file for every reserved number that it has not seen.
 
-With quorum commit, the promotion also waits until this member has every acknowledged commit; see `acknowledged_commits`.
+With quorum commit, the promotion waits until this member has every acknowledged commit; see `acknowledged_commits`.
 
 Other actions, given as arguments:
 

@@ -27,6 +27,4 @@ def connect_repeatedly(_):
 
 with ThreadPoolExecutor(CLIENTS) as pool:
     total = sum(pool.map(connect_repeatedly, range(CLIENTS)), Counter())
-print(
-    f"of the storm's connections, {total['served']} were served, {total['refused']} refused and {total['failed']} failed"
-)
+print(f"connections: {total['served']} served, {total['refused']} refused and {total['failed']} failed")

@@ -7,7 +7,7 @@ from threading import Thread
 import psycopg2
 from cluster import ADDRESSES, LOGIN, VIP, on, run, sql
 
-UNITS = "patroni* etcd-patroni@* keepalived pgbouncer pgbackrest hacluster-checker hacluster-commit-check hacluster-recorder"
+UNITS = "patroni* etcd-patroni@* keepalived pgbouncer pgbackrest hacluster-(checker|commit-check|recorder)"
 # A postmaster's children are listed by their titles, and other processes by their unit.
 POSTGRES_PROCESS = re.compile(r"postgres: \w+: (?:\S+ \S+ (?:\[local\]|[\d.]+\(\d+\))|(\w+))")
 
@@ -141,7 +141,7 @@ def announce(node, *_):
     """Sends the gratuitous ARP that keepalived repeats every 30 s."""
     arp = f"bytes.fromhex('0001080006040001') + (s.getsockname()[4] + socket.inet_aton('{VIP}')) * 2"
     link = "s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM); s.bind(('host0', 0))"
-    on(node, f'python3 -c "import socket; {link}; s.sendto({arp}, (\'host0\', 0x806, 0, 0, bytes([255] * 6)))"')
+    on(node, f"python3 -c \"import socket; {link}; s.sendto({arp}, ('host0', 0x806, 0, 0, bytes([255] * 6)))\"")
     yield
 
 
