@@ -171,12 +171,12 @@ fn add_node_findings(status: &mut ClusterStatus, view: &View, facts: &BTreeMap<S
     // An unreachable host is reported once. Its services are skipped, because their state is
     // unknown.
     let mut found = HealthFindings::default();
-    for ServiceStatus { host, unit, health, state, .. } in &status.services {
+    for ServiceStatus { component, host, unit, health, state, .. } in &status.services {
         if !view.unreachable.contains(host) {
             let cause = facts
                 .get(host)
                 .filter(|_| *health == Health::Unhealthy)
-                .and_then(|facts| units::explanation(host, unit, facts));
+                .and_then(|facts| units::explanation(host, component, unit, facts));
             found.add(*health, format!("{unit} on {host} {state}{}", cause.unwrap_or_default()));
         }
     }

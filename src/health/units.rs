@@ -28,11 +28,11 @@ pub(super) fn add_needs(resources: &[Resource], host: &str, needs: &mut Needs) {
 }
 
 /// Returns the cause and the next command for an unhealthy unit, as the end of a sentence.
-pub(super) fn explanation(host: &str, unit: &str, facts: &Facts) -> Option<String> {
+pub(super) fn explanation(host: &str, component: &str, unit: &str, facts: &Facts) -> Option<String> {
     let mut errors = facts.query_outputs.get(PROGRAM)?.present()?.lines();
     let error = errors.find_map(|line| line.strip_prefix(unit)?.strip_prefix(' '));
     Some(match (&*facts.units.get(unit)?.present()?.active, error) {
-        ("active", _) => format!("; see `{HACLUSTER} exec --on {host} -- journalctl -n 50 -u {unit}`"),
+        ("active", _) => format!("; see `{HACLUSTER} logs {component} --on {host}`"),
         // The errors of a unit that was stopped are old.
         ("inactive", _) | (_, None) => format!("; run `{HACLUSTER} apply`"),
         (_, Some(error)) => format!(": {error}; run `{HACLUSTER} apply`"),
@@ -52,7 +52,10 @@ pub(super) fn problems(
             && !listed.iter().any(|service| service.host == host && service.unit == name)
             && observed.is_applied(host, &resource.id);
         is_news.then(|| {
-            format!("{name} on {host} is {state}{}", explanation(host, &name, facts).unwrap_or_default())
+            format!(
+                "{name} on {host} is {state}{}",
+                explanation(host, &resource.playbook, &name, facts).unwrap_or_default()
+            )
         })
     };
     started_units(resources).filter_map(problem).collect()

@@ -6,6 +6,7 @@ use crate::base::quorum::margin;
 use crate::component::etcd::checks::is_pair;
 use crate::component::k3s::operations::drain::NodeDrain;
 use crate::component::patroni::operations::downtime;
+use crate::component::postgres::operations::unlogged_tables;
 use crate::component::{nomad, sentinel};
 use crate::connection::connect;
 use crate::exec::HostResults;
@@ -15,7 +16,7 @@ use crate::health::services::placements;
 use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::playbook::group::{GroupId, Handover, RefusalReason};
-use crate::report::error::Failure;
+use crate::report::error::{Failure, Reason};
 use crate::report::status::{ClusterStatus, KUBERNETES};
 use crate::transport::Prober;
 use crate::workspace::Workspace;
@@ -169,6 +170,19 @@ impl<'a> ClusterHealth<'a> {
         }
         self.next_handover(host)?;
         self.check_primary_can_move(host)
+    }
+
+    /// Fails if `host` would hand over the primary role, and thereby lose rows that the inventory does not give up.
+    pub(crate) async fn check_unlogged_tables(
+        &self,
+        host: &Host,
+        probers: &HostResults<Prober>,
+    ) -> Result<(), Failure> {
+        if !self.is_postgres_primary(host) || !self.has_successor(GroupId::PATRONI, host) {
+            return Ok(());
+        }
+        let checked = unlogged_tables::check_move(self.workspace, &self.observed.view, &probers.ok).await;
+        checked.map_err(|why| Failure::new(Reason::Unsafe, why))
     }
 
     fn is_only_member(&self, group: GroupId, host: &Host) -> bool {

@@ -10,14 +10,16 @@ use crate::base::problem::Problems;
 use crate::component::app::image::tags;
 use crate::component::app::impact;
 use crate::component::dr::operations::guards;
+use crate::component::postgres::operations::unlogged_tables;
 use crate::component::postgres::systems::SystemCompatibility;
 use crate::connection::connect;
 use crate::exec::{EventSink, HostResults, now, probe_all};
 use crate::facts::{Fact, Needs};
 use crate::pipeline::preflight::{address_conflicts, checks, probe, public_addresses, requirements};
-use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, PlanPermissions, Selection};
+use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, PlanPermissions, Selection, disruption};
 use crate::playbook::expand::Resource;
 use crate::playbook::expand::needs;
+use crate::playbook::group::GroupId;
 use crate::playbook::resource::Change;
 use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
@@ -170,6 +172,11 @@ async fn run_preflight_checks(
     refusals.extend(requirements::lost_timescaledb_extension(&workspace.inventory, observed));
     refusals.extend(requirements::major_version_mismatch(workspace, observed, chosen()));
     refusals.extend(requirements::removed_upgrade_copy(workspace, observed, chosen()));
+    let changes: Vec<&Assessment> = chosen().collect();
+    refusals.extend(disruption::refusals(&workspace.resources, &changes, observed));
+    if disruption::moves_leader(GroupId::PATRONI, &workspace.resources, &changes, &observed.view) {
+        refusals.extend(unlogged_tables::check_move(workspace, &observed.view, &reached.ok).await.err());
+    }
     reading.refusals = refusals;
     reading.effects.extend(conflicts.remarks);
     reading.effects.extend(probed.remarks);

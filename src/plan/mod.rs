@@ -19,6 +19,7 @@
 mod assess;
 mod unreachable;
 mod cause;
+pub(crate) mod disruption;
 mod effects;
 mod foreign;
 mod lint;

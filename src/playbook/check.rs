@@ -102,23 +102,31 @@ pub(super) fn check_references(playbooks: &[Playbook]) -> Vec<Problem> {
 
 /// Checks the groups that the user's playbooks declare or refer to.
 pub(super) fn check_groups(playbooks: &[Playbook]) -> Vec<Problem> {
-    let check = |playbook: &Playbook| {
-        if let Some(table) = playbook.group_commands() {
-            let (message, help) = group_declaration_error(playbook)?;
-            return Some(Problem::error(&playbook.source, "HAC-E082", table.span(), message).help(help));
-        }
-        let name = playbook.group.filter(|group| !group.is_built_in())?.name();
+    let unknown_group = |playbook: &Playbook, group: &GroupId, span: &Range<usize>| {
+        let name = (!group.is_built_in()).then(|| group.name())?;
         let declaring =
             playbooks.iter().filter(|other| other.group.is_some() && other.group_commands().is_some());
         let mut known = GroupId::built_in().iter().map(|group| group.name()).collect::<Vec<_>>();
         known.extend(declaring.map(|other| other.name.as_str()));
         (!known.contains(&name)).then(|| {
-            let message = format!("no group is named {name:?}");
-            Problem::error(&playbook.source, "HAC-E082", playbook.group_span.clone(), message)
+            Problem::error(&playbook.source, "HAC-E082", span.clone(), format!("no group is named {name:?}"))
                 .help(format!("use one of {}, or declare the group in a [group] table", known.join(", ")))
         })
     };
-    playbooks.iter().filter(|playbook| !playbook.source.is_built_in).filter_map(check).collect()
+    let mut problems = Vec::new();
+    for playbook in playbooks.iter().filter(|playbook| !playbook.source.is_built_in) {
+        problems.extend(match playbook.group_commands() {
+            Some(table) => group_declaration_error(playbook).map(|(message, help)| {
+                Problem::error(&playbook.source, "HAC-E082", table.span(), message).help(help)
+            }),
+            None => playbook.group.and_then(|group| unknown_group(playbook, &group, &playbook.group_span)),
+        });
+        for step in playbook.steps() {
+            let groups = step.disrupts.iter().flat_map(|groups| groups.iter());
+            problems.extend(groups.filter_map(|group| unknown_group(playbook, group, &step.location.span)));
+        }
+    }
+    problems
 }
 
 /// Returns the message and the hint of an error in a playbook that has a `[group]` table.

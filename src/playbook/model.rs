@@ -142,6 +142,8 @@ pub struct Step {
     pub confirm: bool,
     /// Whether the step runs on one node at a time and stops at the first failure.
     pub serial: bool,
+    /// The groups whose members a serial step or a package update can take down, or `None` for all groups.
+    pub disrupts: Option<Shared<Vec<GroupId>>>,
     /// The entry of `[limits]` that caps how many nodes run steps with this limit at the same time.
     pub limit: Option<ArcStr>,
     /// An expression for the list of items, which overrides the playbook's `each`.

@@ -137,6 +137,7 @@ macro_rules! raw_step {
             confirm: bool,
             #[serde(default)]
             serial: bool,
+            disrupts: Option<Shared<Vec<GroupId>>>,
             #[serde(default)]
             after_all: Vec<Text>,
             limit: Option<ArcStr>,
@@ -272,6 +273,7 @@ pub(super) fn read_step(
         once: raw.once,
         confirm: raw.confirm,
         serial: raw.serial,
+        disrupts: raw.disrupts,
         after_all: raw.after_all,
         limit: raw.limit.or(is_package.then(|| "packages".into())),
         uses_item: (playbook_has_each || raw.each.is_some()) && kind.uses_item(),

@@ -21,6 +21,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from hacluster_peers import announce_release, claim_run, next_run, node_with_later_release
+
 from hacluster_container import (
     CONFIG,
     Settings,
@@ -88,6 +90,8 @@ class App:
         self.state = STATE / name
         self.runtime = RUNTIME / name
         self.history = History(name)
+        # Exists if this node has missed a release, until it gets the next one.
+        self.outdated = self.runtime / "outdated"
 
     def desired(self) -> Settings:
         return read_object(CONFIG / f"{self.name}.json")
@@ -108,6 +112,17 @@ class App:
         if not slot:
             raise Failure(f"{self.name} has no release on this node; run `hacluster apply`")
         return slot
+
+    def require_latest_release(self) -> None:
+        """Fails if the node was down during a release, whose migration may not suit the old code."""
+        if (self.runtime / "started").exists():
+            return
+        settings, released = self.settings(self.released_slot()), (self.state / "current.json").stat().st_mtime
+        if node := node_with_later_release(self.name, settings, released):
+            write_durably(self.outdated, node)
+            raise Failure(f"error: {self.name} is outdated on this node, which has missed the release on {node}")
+        write_durably(self.runtime / "started", "")
+        self.outdated.unlink(missing_ok=True)
 
     def unit(self, slot: str) -> str:
         return f"app-{self.name}@{slot}.service"
@@ -282,7 +297,8 @@ class App:
         write_durably(self.state / "migrated.json", json.dumps(migration_of(settings)))
 
     def is_released(self, image: str) -> bool:
-        return self.desired()["image"] == image and self.current() == self.desired() and not self.history.unused()
+        is_current = self.desired()["image"] == image and self.current() == self.desired()
+        return is_current and not self.history.unused() and not self.outdated.exists()
 
     def start_slot(self, slot: str, outcome: str) -> None:
         """Starts a slot and waits until it is healthy. The error of a failure has its log, followed by `outcome`."""
@@ -294,6 +310,9 @@ class App:
             selection = ["-n2000", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(slot)}"]
             log = summarize_log(capture("journalctl", "-qocat", *selection).stdout)
             raise Failure(f"{log}{self.settings(slot)['image']} did not become healthy; {outcome}")
+
+    def start_released_slot(self) -> None:
+        subprocess.run(["systemctl", "start", "--no-block", self.unit(self.released_slot())], check=True)
 
     def replace(self, settings: Settings) -> None:
         """Starts the unused slot with `settings`, and stops the other."""
@@ -313,8 +332,8 @@ class App:
             try:
                 self.start_slot(new, outcome)
             except Failure:
-                if stopped:
-                    self.start()
+                if stopped and not self.outdated.exists():
+                    self.start_released_slot()
                 raise
             write_durably(self.state / "current.json", json.dumps(new))
         if old:
@@ -332,6 +351,8 @@ class App:
                 self.replace(settings)
             finally:
                 self.history.add_release(earlier, settings["image"], is_ok=self.current() == settings)
+        announce_release(self.name, settings)
+        self.outdated.unlink(missing_ok=True)
         self.history.remove_unused()
 
     def forget(self) -> None:
@@ -352,7 +373,8 @@ class App:
     # The commands of systemd units.
 
     def start(self) -> None:
-        subprocess.run(["systemctl", "start", "--no-block", self.unit(self.released_slot())], check=True)
+        self.require_latest_release()
+        self.start_released_slot()
 
     def route(self) -> None:
         with self.healthy_slots():
@@ -421,11 +443,30 @@ class App:
             if accepts_connections(node["address"], settings["node_port"]):
                 print(f"skipped, because {node['name']} runs the job")
                 return
+        if self.outdated.exists():
+            print("skipped, because this node has missed a release")
+            return
+        # systemd sets the variable for a timer. A manual start repeats a run on purpose.
+        if "TRIGGER_UNIT" in os.environ and (other := claim_run(self.name, name, job["schedule"])):
+            print(f"skipped, because {other} has claimed the run")
+            return
         container, settings = self.container(f"job-{name}"), self.with_files(f"job-{name}", settings)
         capture("docker", "rm", "--force", "--volumes", container)
-        with self.writing_data():
-            if status := run_to_completion(container, settings, job["command"], job["timeout"]):
-                raise Failure(f"the job {name} exited with status {status}")
+        last_run = self.state / f"job-{name}.ran"
+        last_run.touch()
+        try:
+            with self.writing_data():
+                if status := run_to_completion(container, settings, job["command"], job["timeout"]):
+                    raise Failure(f"the job {name} exited with status {status}")
+        finally:
+            last_run.touch()
+
+    def job_due(self, name: str) -> None:
+        """Prints the time of the first run after the job's last activity on this node."""
+        job, last_run = CONFIG / f"{self.name}.job-{name}.json", self.state / f"job-{name}.ran"
+        since = max(path.stat().st_mtime for path in (job, last_run) if path.exists())
+        is_running = inspect("container", self.container(f"job-{name}"))
+        print(next_run(read_json(job)["schedule"], time.time() if is_running else since))
 
     # The commands of `hacluster app`, `hacluster exec` and `hacluster status`.
 
@@ -442,6 +483,8 @@ class App:
 
     def restart(self) -> None:
         settings = self.settings(self.released_slot())
+        if self.outdated.exists():
+            raise Failure(f"this node has missed a release of {self.name}; run `hacluster apply`")
         refuse_unmapped_volumes(self.name, settings)
         self.require_data()
         self.replace(settings)
@@ -461,7 +504,7 @@ class App:
 
 COMMANDS = ["pull", "is-migrated", "migrate", "is-released", "release", "is-healthy", "start", "route", "run-slot"]
 COMMANDS += ["admit", "drain", "remove", "run-job", "exec", "report", "load", "attach", "run", "restart", "releases"]
-COMMANDS += ["forget"]
+COMMANDS += ["forget", "job-due"]
 
 
 def main(arguments: list[str]) -> int | str:

@@ -13,6 +13,9 @@ pub(super) fn normalize_script(script: &str) -> String {
     let mut text = script.replace(include_str!("../../src/component/etcd/api.sh"), "# etcd_api.sh\n");
     text = text.replace(include_str!("../../src/component/patroni/api.sh"), "# patroni_api.sh\n");
     text = text.replace(include_str!("../../src/component/k3s/manifest.sh"), "# manifest.sh\n");
+    text = text.replace(include_str!("../../src/component/postgres/run_sql.sh"), "");
+    let blocker_query = include_str!("../../src/component/postgres/blocker.sql").replace('\'', r"'\''");
+    text = text.replace(&format!("'{blocker_query}'"), "<blocker.sql>");
     for name in SECRET_NAMES {
         text = text.replace(&planted_value(name), &format!("<{name}>"));
     }

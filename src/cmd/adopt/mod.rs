@@ -81,6 +81,7 @@ fn adopt_standalone(
         .check(&workspace, require_secrets(&workspace)?.get(SUPERUSER_SECRET).ok_or_else(missing_secrets)?)?;
     let config = dynamic_config(&workspace)?;
     ui.print(&server.describe_adoption(&config["postgresql"]["parameters"]))?;
+    ui.print(&describe_access_rules(&config))?;
     consent::confirm_cluster_name(ui, workspace.name(), confirm)?;
     let coexisting = SelectArgs { exclude: vec![SETTINGS_STEP.to_owned()], ..SelectArgs::default() };
     let exit = apply_selected(ui, &mut workspace, coexisting)?;
@@ -115,6 +116,7 @@ fn adopt_cluster(
         ExistingCluster::inspect(&connect_for_adoption(ui, &workspace).await?, &workspace).await
     })??;
     ui.print(&existing.describe_adoption())?;
+    ui.print(&describe_access_rules(&dynamic_config(&workspace)?))?;
     consent::confirm_cluster_name(ui, workspace.name(), confirm)?;
     // First apply everything that can coexist with the old Patroni.
     workspace.resources.retain(|resource| !DEFERRED_RESOURCES.iter().any(|id| resource.id.ends_with(id)));
@@ -138,6 +140,12 @@ fn adopt_cluster(
     }
     block_on(resume_failover(ui, &workspace, &existing.leader))??;
     Ok(Exit::Clean)
+}
+
+/// Lists the new `pg_hba.conf`, whose default rules can admit clients that the old file did not.
+fn describe_access_rules(config: &Value) -> String {
+    let rules = config["postgresql"]["pg_hba"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    rules.fold("pg_hba.conf will have only these rules:\n".to_owned(), |text, rule| text + "  " + rule + "\n")
 }
 
 fn apply_args(select: SelectArgs) -> ApplyArgs {

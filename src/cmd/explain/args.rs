@@ -8,13 +8,13 @@ use crate::inventory::{codes, nearest};
 
 /// Explain faults, ports, tuning, an error code or an inventory key.
 ///
-/// Only `explain tuning` connects to the nodes.
+/// Only `explain tuning` and `explain data` connect to the nodes.
 #[derive(Debug, Args)]
 pub(crate) struct ExplainArgs {
     /// `faults`, `data`, `ports`, `tuning`, an error code, or a table or key of the inventory.
     ///
     /// `faults` shows which failures the cluster survives, how it recovers and how long that takes.
-    /// `data` lists every data store with its nodes, copies, backup and possible loss.
+    /// `data` lists every data store with its nodes, copies, backup and possible loss, and unlogged tables.
     /// `ports` lists every listening port, who may reach it and how it authenticates clients.
     /// `tuning` shows each node's memory budget and how its PostgreSQL parameters are derived. A
     /// code such as `HAC-E035` shows the rule behind an error or warning. A table or key such as

@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use crate::base::printed_command::HACLUSTER;
+use crate::cmd::runtime::block_on;
+use crate::component::postgres::operations::unlogged_tables;
+use crate::connection::connect;
 use crate::health::stores::unprotected_names;
 use crate::inventory::Inventory;
 use crate::playbook::expand::Store;
@@ -45,7 +48,43 @@ pub(super) fn explain_data(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failu
     } else {
         text(&rows)
     })?;
+    if workspace.secrets_path().exists() && workspace.names_with_role("patroni").len() > 1 {
+        list_unlogged_tables(ui, workspace)?;
+    }
     Ok(Exit::Clean)
+}
+
+/// Queries the members for the rows that only the primary has. The rest of the report needs no node, so an
+/// unreachable member is not an error.
+fn list_unlogged_tables(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
+    let needs = unlogged_tables::needs(&workspace.inventory).on(&workspace.names_with_role("patroni"));
+    let observed = match block_on(connect::observe_hosts(ui, workspace, &needs))? {
+        Ok(observed) => observed,
+        Err(failure) => {
+            ui.note(&format!("Unlogged tables were not checked: {}", failure.message));
+            return Ok(());
+        }
+    };
+    for (host, unreachable) in &observed.unreachable {
+        ui.note(&format!(
+            "Unlogged tables were not checked on {host}, which {}.",
+            unreachable.kind.singular_phrase()
+        ));
+    }
+    for (host, facts) in &observed.facts {
+        match unlogged_tables::names(&workspace.inventory, facts) {
+            Ok(names) if names.is_empty() => {}
+            Ok(names) => {
+                ui.json(&json!({ "type": "unlogged_tables", "node": host, "tables": names }))?;
+                let names = names.join(", ");
+                ui.print(&format!(
+                    "\nUnlogged tables, whose rows are lost whenever the primary moves: {names}.\n"
+                ))?;
+            }
+            Err(why) => ui.note(&format!("Unlogged tables were not checked on {host}: {why}")),
+        }
+    }
+    Ok(())
 }
 
 fn declared_rows(workspace: &Workspace) -> Vec<Row> {

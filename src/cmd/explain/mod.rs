@@ -1,5 +1,5 @@
 //! The `explain` command, which describes error codes, inventory keys and the cluster's fault
-//! tolerance, data, ports and tuning. Only `explain tuning` connects to hosts.
+//! tolerance, data, ports and tuning. Only `explain tuning` and `explain data` connect to hosts.
 
 mod data;
 pub(crate) mod keys;

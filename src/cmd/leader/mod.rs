@@ -16,6 +16,7 @@ use crate::cmd::runtime::block_on;
 use crate::component::patroni::group::{ineligibility_reason, switchover_between};
 use crate::component::patroni::mount_guard;
 use crate::component::patroni::synchronous::AWAIT_COPIES;
+use crate::component::postgres::operations::unlogged_tables;
 use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::connect;
 use crate::exec::LockedHosts;
@@ -77,6 +78,11 @@ async fn send_request(
     members.retain(|name| reached.ok.contains_key(*name));
     let leader = recipient(action, &observed, &members)?;
     let request = action.to_request(workspace, &observed, &leader)?;
+    if let LeaderAction::Switchover(_) = action {
+        let checked =
+            unlogged_tables::check_move(workspace, &observed.view, &connect::probers_for(&reached).ok).await;
+        checked.map_err(|why| unsafe_state_error(&why))?;
+    }
     // Prompting before the hosts are locked is safe: Patroni rejects the request if the roles change in the
     // meantime.
     if let Some(question) = request.question.as_deref().filter(|_| !is_approved) {

@@ -31,7 +31,9 @@ impl<'a> LeavingNode<'a> {
         let mut leaving =
             Self { host, health: ClusterHealth::observe(workspace, probers, kind).await?, kind };
         leaving.wait_for_successor(ui, workspace, probers).await;
-        leaving.check().map(|()| leaving)
+        leaving.check()?;
+        leaving.health.check_unlogged_tables(host, probers).await?;
+        Ok(leaving)
     }
 
     /// Waits for the replicas to publish their lag if the node is the primary and none can take over yet.

@@ -75,6 +75,9 @@ async fn patch(
         return Ok(exit.max(reachability_exit(&health.observed)));
     }
     check_safety(&health, &plans, args.allow_downtime)?;
+    for plan in &plans {
+        health.check_unlogged_tables(plan.host, &connect::probers_for(&reached)).await?;
+    }
     let names = plans.iter().map(|plan| plan.host.name.as_str()).collect::<Vec<_>>().join(", ");
     if !args.auto_approve {
         consent::confirm_yes(

@@ -223,22 +223,24 @@ impl Group for PatroniGroup {
         if let Some(refusal) = pause_refusal(patroni) {
             return Err(refusal);
         }
-        let mut candidates: Vec<(u64, u64, &str)> = Vec::new();
+        let mut candidates: Vec<(u64, bool, u64, &str)> = Vec::new();
         let mut rejections = Vec::new();
         // A NAS may become the leader only if no node is healthy. If a node is merely lagging, the
         // switchover waits for that node.
         let is_last_resort = |other: &String| patroni.statuses[other]["tags"]["noloadbalance"] == true;
+        // The primary and the repository should not fail together.
+        let has_backups = |other: &String| patroni.statuses[other]["tags"]["backup_host"] == true;
         let others = || patroni.statuses.keys().filter(|other| *other != host);
         let has_healthy_node = others().any(|other| {
             !is_last_resort(other) && patroni.is_healthy(other) && !patroni.obstacles.contains_key(other)
         });
         for other in others().filter(|other| !(has_healthy_node && is_last_resort(other))) {
             match assess_candidate(other, view) {
-                Ok((priority, lag)) => candidates.push((u64::MAX - priority, lag, other)),
+                Ok((priority, lag)) => candidates.push((u64::MAX - priority, has_backups(other), lag, other)),
                 Err(reason) => rejections.push(format!("{other} {reason}")),
             }
         }
-        let Some((_, _, to)) = candidates.into_iter().min() else {
+        let Some((.., to)) = candidates.into_iter().min() else {
             let reasons = if rejections.is_empty() {
                 "no other Patroni member could be probed".to_owned()
             } else {

@@ -92,52 +92,51 @@ impl PostgresGrant {
         ActualState::Fields(have)
     }
 
-    /// Returns the statements that revoke all privileges and then grant the desired ones. The
-    /// caller runs them in one transaction.
+    /// Returns the statements that revoke all privileges and then grant the desired ones, in one
+    /// transaction for each object.
     fn statements(&self, is_removal: bool) -> String {
-        let (user, schema) = (identifier(&self.user), identifier(&self.schema));
         let wanted = if is_removal { String::new() } else { self.wanted_privileges() };
-        let on = |object: &str| {
-            let revoke = format!("REVOKE ALL PRIVILEGES ON {object} FROM {user};\n");
-            let grant = format!("GRANT {wanted} ON {object} TO {user};\n");
-            if wanted.is_empty() { revoke } else { revoke + &grant }
-        };
+        let on = |object: String| self.transaction("", &object, &wanted);
         match self.on.as_str() {
-            "database" => on(&format!("DATABASE {}", identifier(&self.database))),
-            "schema" => on(&format!("SCHEMA {schema}")),
+            "database" => on(format!("DATABASE {}", identifier(&self.database))),
+            "schema" => on(format!("SCHEMA {}", identifier(&self.schema))),
             "tables" => self.relation_statements(&wanted, "TABLE", "'r', 'p', 'v', 'm', 'f'"),
             _ => self.relation_statements(&wanted, "SEQUENCE", "'S'"),
         }
     }
 
-    /// Returns the statements for every table or sequence that the user does not own, and for the
-    /// default privileges.
+    fn transaction(&self, prefix: &str, object: &str, wanted: &str) -> String {
+        let user = identifier(&self.user);
+        let grant = format!("{prefix}GRANT {wanted} ON {object} TO {user};\n");
+        let grant = if wanted.is_empty() { "" } else { &grant };
+        format!("BEGIN;\n{prefix}REVOKE ALL PRIVILEGES ON {object} FROM {user};\n{grant}COMMIT;\n")
+    }
+
+    /// Returns the statements for the default privileges, and for every table or sequence that the user
+    /// does not own.
     fn relation_statements(&self, wanted: &str, kind: &str, relations: &str) -> String {
-        let for_each_relation = |verb: &str, preposition: &str| {
-            format!(
-                "SELECT format('{verb} ON {kind} %I.%I {preposition} %I', n.nspname, c.relname, r.rolname) \
-                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
-                 JOIN pg_roles r ON r.rolname = {} AND r.oid <> c.relowner \
-                 WHERE n.nspname = {} AND c.relkind IN ({relations}) \\gexec\n",
-                literal(&self.user),
-                literal(&self.schema)
-            )
+        let (owner, schema) = (identifier(&self.owner), identifier(&self.schema));
+        let defaults = format!("ALTER DEFAULT PRIVILEGES FOR ROLE {owner} IN SCHEMA {schema} ");
+        let grant = if wanted.is_empty() {
+            String::new()
+        } else {
+            format!("GRANT {wanted} ON {kind} %1$s TO %2$I; ")
         };
-        let alter_defaults = |action: &str| {
-            format!(
-                "ALTER DEFAULT PRIVILEGES FOR ROLE {} IN SCHEMA {} {action} {};\n",
-                identifier(&self.owner),
-                identifier(&self.schema),
-                identifier(&self.user)
-            )
-        };
-        let mut text = for_each_relation("REVOKE ALL PRIVILEGES", "FROM");
-        text.push_str(&alter_defaults(&format!("REVOKE ALL PRIVILEGES ON {kind}S FROM")));
-        if !wanted.is_empty() {
-            text.push_str(&for_each_relation(&format!("GRANT {wanted}"), "TO"));
-            text.push_str(&alter_defaults(&format!("GRANT {wanted} ON {kind}S TO")));
-        }
-        text
+        // GRANT takes no table lock, so a concurrent ALTER TABLE would fail with "tuple concurrently updated".
+        let lock = "CASE WHEN c.relkind IN ('r', 'p') THEN format('LOCK ONLY %s IN ACCESS SHARE MODE; ', c.oid::regclass) END";
+        // Only the last transaction waits for the disk and the standbys.
+        format!(
+            "{}SET search_path = pg_catalog; SET synchronous_commit = off;\n\
+             SELECT format('DO %L', format('BEGIN %3$sREVOKE ALL PRIVILEGES ON {kind} %1$s FROM %2$I; {grant}\
+             EXCEPTION WHEN undefined_table THEN END', c.oid::regclass, r.rolname, {lock})) \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+             JOIN pg_roles r ON r.rolname = {} AND r.oid <> c.relowner \
+             WHERE n.nspname = {} AND c.relkind IN ({relations}) \\gexec\n\
+             RESET synchronous_commit; SELECT pg_logical_emit_message(true, 'hacluster', '');\n",
+            self.transaction(&defaults, &format!("{kind}S"), wanted),
+            literal(&self.user),
+            literal(&self.schema)
+        )
     }
 }
 
@@ -182,7 +181,7 @@ impl ResourceKind for PostgresGrant {
     fn apply_script(&self, change: &Change) -> Script {
         let text = self.statements(matches!(change, Change::Remove));
         let database = if self.on == "database" { "postgres" } else { &self.database };
-        psql_script(&self.server, database, &format!("BEGIN;\n{text}COMMIT;\n"))
+        psql_script(&self.server, database, &text)
     }
 
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {

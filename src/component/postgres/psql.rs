@@ -10,10 +10,12 @@ use crate::playbook::resource::change::ActualState;
 pub(crate) const PRODUCT: &str = "PostgreSQL";
 
 /// Returns a script that passes statements to psql on standard input. They appear in neither the
-/// process list nor the server log, and errors show only their message.
+/// process list nor the server log, and errors show only their message. The script repeats them after a
+/// lock timeout, so they must be idempotent.
 pub(crate) fn psql_script(server: &PostgresServer, database: &str, statements: &str) -> Script {
     let text = format!("\\set VERBOSITY terse\n{statements}");
-    Script::new(format!("printf %s {} | {} >/dev/null", quote(&text), server.psql_command(database, false)))
+    let (blocker, psql) = (quote(include_str!("blocker.sql")), server.psql_command(database, false));
+    Script::new(format!("{}run_sql {} {blocker} {psql}", include_str!("run_sql.sh"), quote(&text)))
 }
 
 /// Returns the server's facts if it is the primary. Otherwise the error holds the state that the

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::base::sql::{identifier, parse_tokens, split_list, token, unquote};
-use crate::component::postgres::psql::primary_facts;
+use crate::component::postgres::psql::{primary_facts, psql_script};
 use crate::component::postgres::user::PostgresUser;
 use crate::facts::services::postgres::PostgresServer;
 use crate::facts::{Fact, Facts, Needs, View};
@@ -166,8 +166,7 @@ impl ResourceKind for PostgresRoleAudit {
             revoke_statements(&field.name, &split_list(&field.from, |c| c == ',').collect::<Vec<_>>())
         };
         let statements: Vec<String> = change.fields().iter().map(revoke).collect();
-        let session = self.server.psql_command("postgres", false);
-        Script::new(format!("printf '%s\\n' {} | {session}", quote(&statements.join("\n"))))
+        psql_script(&self.server, "postgres", &(statements.join("\n") + "\n"))
     }
 }
 

@@ -19,12 +19,10 @@ use petgraph::graph::NodeIndex;
 
 use super::event::Outcome;
 use crate::facts::View;
-use crate::plan::Assessment;
 use crate::plan::graph::{AFTER, Edge, Graph, GraphNode};
 use crate::playbook::Once;
 use crate::playbook::expand::Resource;
 use crate::playbook::group::GroupId;
-use crate::playbook::resource::{Change, Kind};
 use task::{NodeState, Parallelism, Task, Work};
 
 /// The scheduling state of a run.
@@ -53,19 +51,6 @@ pub(super) struct Schedule<'a> {
     pub(super) fail_fast: bool,
     /// The id of the failure that halted the run. No new work starts once it is set.
     pub(super) halted_by: Option<String>,
-}
-
-/// Returns whether the change must run on one host at a time. A `serial` step is exempt if it
-/// changes a unit's state, for example by starting the unit.
-pub(crate) fn is_serial_change(step: &Resource, assessment: &Assessment) -> bool {
-    step.confirm || (step.serial && assessment.change.new_value("state").is_none())
-}
-
-/// Returns whether the change may take down the services of its host. This applies to serial
-/// changes and to package updates, which may be faulty.
-pub(crate) fn is_disruptive_change(step: &Resource, assessment: &Assessment) -> bool {
-    let update = matches!((&assessment.kind, &assessment.change), (Kind::Package(_), Change::Update(_)));
-    update || is_serial_change(step, assessment)
 }
 
 impl<'a> Schedule<'a> {

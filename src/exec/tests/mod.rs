@@ -25,6 +25,7 @@ mod lint;
 mod lock;
 mod fake_patroni;
 mod disruption_budget;
+mod node_down;
 mod order;
 mod plans;
 mod properties;

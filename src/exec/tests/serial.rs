@@ -8,9 +8,10 @@ use super::simulation::{all_changing_tasks, set_group_formed, steps_of};
 use super::test_cluster::TestCluster;
 use crate::base::span::Source;
 use crate::exec::event::Outcome;
+use crate::exec::schedule::Schedule;
 use crate::exec::schedule::task::{NodeState, Work};
-use crate::exec::schedule::{Schedule, is_disruptive_change, is_serial_change};
 use crate::facts::View;
+use crate::plan::disruption::{is_disruptive_change, is_serial_change};
 use crate::playbook;
 use crate::playbook::group::GroupId;
 

@@ -3,7 +3,7 @@
 //!
 //! To change a member of a formed group, the worker waits until the group can tolerate the change,
 //! moves leadership elsewhere, applies the change and waits until the member is healthy again.
-//! Before any other disruptive step, it checks that every group can tolerate a brief outage of the
+//! Before any other disruptive step, it checks that the groups at risk can tolerate a brief outage of the
 //! host. Each decision is based on a probe made immediately before it.
 
 use std::collections::BTreeMap;
@@ -22,10 +22,10 @@ use crate::exec::event::{Event, Outcome};
 use crate::exec::journal;
 use crate::exec::journal::JournalRecord;
 use crate::exec::mutex::lock;
-use crate::exec::schedule::is_disruptive_change;
 use crate::exec::summary::{STOPPED, now};
 use crate::facts::View;
 use crate::plan::Assessment;
+use crate::plan::disruption::{disrupted_groups, interrupts_member, member_host};
 use crate::playbook::expand::Resource;
 use crate::playbook::group::{Formation, GroupId, Handover, Refusal, RefusalReason};
 use crate::playbook::resource::{Change, Kind, Script};
@@ -158,10 +158,7 @@ impl Worker<'_> {
     /// minority would create data without reaching quorum. It could not serve requests, and other
     /// members could not join it later.
     fn no_quorum_reason(&self, group: GroupId, ready: usize) -> Option<String> {
-        let is_member = |r: &&crate::playbook::expand::Resource| {
-            r.group == Some(group) && r.rolling && r.makes_member() && matches!(r.kind, Kind::Unit(_))
-        };
-        let planned = self.planner.resources.iter().filter(is_member).count();
+        let planned = self.planner.resources.iter().filter_map(|r| member_host(r, group)).count();
         let is_too_few = group.formation() == Formation::Together && ready < majority(planned);
         is_too_few.then(|| {
             format!(
@@ -315,7 +312,8 @@ impl Worker<'_> {
                 continue;
             }
             let assessment = self.reassess(index, host)?;
-            let (view, interrupts) = (self.view(), self.interrupts_member(index, &assessment));
+            let (view, interrupts) =
+                (self.view(), interrupts_member(&self.planner.resources[index], &assessment));
             let no_successor = || group.plan_handover(host, member, &view).err().filter(|_| interrupts);
             let newly_unhealthy = || self.check_failures_before_change(group, &assessment, &view);
             let is_healthy = group.is_member_healthy(host, member, &view);
@@ -344,17 +342,11 @@ impl Worker<'_> {
         }
     }
 
-    /// Returns whether the change interrupts the member, so that it cannot act as leader in the
-    /// meantime.
-    fn interrupts_member(&self, index: usize, assessment: &Assessment) -> bool {
-        !self.planner.resources[index].guest && assessment.kind.manage().is_disrupted_by(&assessment.change)
-    }
-
     /// Hands leadership to another member if the change requires it. Returns whether a handover
     /// took place.
     async fn hand_over_leadership(&self, group: GroupId, index: usize, host: &str) -> Result<bool, String> {
         let member = self.planner.resources[index].item.as_deref();
-        if !self.assessment(index).is_some_and(|a| self.interrupts_member(index, &a)) {
+        if !self.assessment(index).is_some_and(|a| interrupts_member(&self.planner.resources[index], &a)) {
             return Ok(false);
         }
         let planned = group.plan_handover(host, member, &self.view()).map_err(|why| why.message)?;
@@ -421,16 +413,18 @@ impl Worker<'_> {
         host: &str,
         steps: &[(usize, Vec<usize>)],
     ) -> Vec<(usize, Outcome)> {
-        let risky = |index: &usize| {
-            let resource = &self.planner.resources[*index];
-            !resource.rolling && self.assessment(*index).is_some_and(|a| is_disruptive_change(resource, &a))
+        let view = self.view();
+        let at_risk = |index: usize| {
+            let groups = disrupted_groups(&self.planner.resources[index], &self.assessment(index)?, &view);
+            (!groups.is_empty()).then_some((index, groups))
         };
-        let risky: Vec<usize> = steps.iter().map(|(index, _)| *index).filter(risky).collect();
+        let (risky, groups): (Vec<usize>, Vec<Vec<GroupId>>) =
+            steps.iter().filter_map(|(index, _)| at_risk(*index)).unzip();
         if risky.is_empty() {
             return Vec::new();
         }
         let has_revert_timer = risky.iter().all(|index| self.planner.resources[*index].confirm);
-        match self.wait_until_host_can_be_spared(host, has_revert_timer).await {
+        match self.wait_until_host_can_be_spared(host, &groups.concat(), has_revert_timer).await {
             Ok(()) => Vec::new(),
             Err(why) => {
                 risky.into_iter().map(|index| (index, Outcome::Failed { why: why.clone() })).collect()
@@ -438,13 +432,14 @@ impl Worker<'_> {
         }
     }
 
-    /// Polls until every group can tolerate an outage of `host` and no member elsewhere has become
-    /// unhealthy during the run. With `has_revert_timer`, only the second condition applies.
-    async fn wait_until_host_can_be_spared(&self, host: &str, has_revert_timer: bool) -> Result<(), String> {
-        let formed = |group: &GroupId| group.is_formed(&self.view());
-        if !GroupId::all(&self.view()).iter().any(formed) {
-            return Ok(());
-        }
+    /// Polls until the groups can tolerate an outage of `host` and none of their members elsewhere has
+    /// become unhealthy during the run. With `has_revert_timer`, only the second condition applies.
+    async fn wait_until_host_can_be_spared(
+        &self,
+        host: &str,
+        groups: &[GroupId],
+        has_revert_timer: bool,
+    ) -> Result<(), String> {
         let deadline = Instant::now() + Duration::from_secs(SAFETY_WAIT_SECONDS);
         loop {
             let poll_started = Instant::now();
@@ -453,8 +448,10 @@ impl Worker<'_> {
             let needed = |group: &GroupId| {
                 group.blocks_host_outage(host, &view).filter(|_| !has_revert_timer).map(|why| (*group, why))
             };
-            let blocking = GroupId::all(&view).iter().filter(|g| formed(g)).find_map(needed);
-            let Some((group, why)) = blocking.or_else(|| self.check_all_newly_unhealthy(host, &view)) else {
+            let has_failed =
+                |group: &GroupId| Some((*group, self.check_newly_unhealthy(*group, host, &view)?));
+            let blocking = groups.iter().find_map(needed);
+            let Some((group, why)) = blocking.or_else(|| groups.iter().find_map(has_failed)) else {
                 return Ok(());
             };
             if Instant::now() > deadline {
@@ -475,8 +472,7 @@ impl Worker<'_> {
         view: &View,
     ) -> Option<Refusal> {
         let member = |(index, r): (usize, &Resource)| {
-            let is_member = r.group == Some(group) && r.rolling && r.makes_member();
-            let host = r.host().filter(|_| is_member && matches!(r.kind, Kind::Unit(_)))?;
+            let host = member_host(r, group)?;
             let will_start = self.assessment(index).is_some_and(|a| a.change.new_value("state").is_some());
             let other = except.is_none_or(|but| but != (host, r.item.as_deref()));
             let down = other && !will_start && !group.is_member_healthy(host, r.item.as_deref(), view);

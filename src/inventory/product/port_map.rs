@@ -40,7 +40,10 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
         .authenticated_by(NONE),
     row("etcd-clients", "etcd's clients", "etcd", "tcp")
         .at(Member("etcd.client_port", |t| t.etcd.client_port))
-        .open(&[ETCD, PATRONI], "Patroni stores its leader lock in etcd")
+        .open(
+            &[ETCD, PATRONI, Role("docker")],
+            "Patroni stores its leader lock in etcd, and applications their jobs' runs",
+        )
         .authenticated_by("client certificate and etcd user"),
     row("etcd-peers", "etcd's peers", "etcd", "tcp")
         .at(Member("etcd.peer_port", |t| t.etcd.peer_port))

@@ -233,6 +233,7 @@ impl<'a> Expansion<'a> {
             rolling: instance.step.rolling,
             confirm: instance.step.confirm,
             serial: instance.step.serial,
+            disrupts: instance.step.disrupts.clone(),
             group: instance.playbook.group,
             guest: self.guest,
             limit: instance.step.limit.clone(),

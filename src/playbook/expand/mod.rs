@@ -62,6 +62,8 @@ pub struct Resource {
     pub confirm: bool,
     /// Whether the resource is applied to one node at a time, stopping after the first failure.
     pub serial: bool,
+    /// The groups whose members a disruptive change can take down, or `None` for all groups.
+    pub disrupts: Option<Shared<Vec<GroupId>>>,
     pub group: Option<GroupId>,
     /// Whether the resource follows its group's rolling order although another playbook creates the group's
     /// members.
@@ -89,6 +91,7 @@ impl Resource {
             rolling: false,
             confirm: false,
             serial: false,
+            disrupts: None,
             group: None,
             guest: false,
             limit: None,

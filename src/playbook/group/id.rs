@@ -53,6 +53,11 @@ impl GroupId {
         Self::named(&format!("{}@{label}", self.name()))
     }
 
+    /// Returns the name of the group without the label of its partition.
+    pub fn service_name(self) -> &'static str {
+        self.name().split_once('@').map_or(self.name(), |(service, _)| service)
+    }
+
     /// Returns whether the group is one of several independent groups of a service.
     pub fn is_partition(self) -> bool {
         self.name().contains('@')

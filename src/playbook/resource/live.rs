@@ -30,6 +30,9 @@ pub struct LiveQuery {
     /// Whether any other setting in the output counts as a difference.
     #[serde(default)]
     pub exact: bool,
+    /// Whether the service reads these settings only at its start, so that a reload cannot apply them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restart: bool,
     #[serde(skip)]
     text: String,
 }

@@ -146,7 +146,11 @@ impl Unit {
         update_reason: Option<RestartReason<'_>>,
     ) -> String {
         match host.pending_restarts.get(&self.full_name()) {
-            _ if update_reason.is_some() => ServiceAction::Restart.to_field(update_reason),
+            _ if update_reason.is_some()
+                || (unit.active == "active" && self.has_outdated_start_settings(host)) =>
+            {
+                ServiceAction::Restart.to_field(update_reason)
+            }
             Some(action) => ServiceAction::from_marker(action).to_field(None),
             None if *live != self.desired_live_fields() => {
                 self.on_change.action().map_or_else(String::new, |action| action.to_field(None))

@@ -63,6 +63,13 @@ impl Unit {
         Ok(have)
     }
 
+    /// Returns whether a setting differs that the service reads only at its start.
+    pub(super) fn has_outdated_start_settings(&self, host: &Facts) -> bool {
+        let mut queries = self.live.iter().filter(|live| live.restart);
+        queries
+            .any(|live| live.actual_lines(host, &self.ours).is_ok_and(|lines| lines != live.desired_lines()))
+    }
+
     /// Returns the newest file that changed after the unit last started or reloaded.
     ///
     /// Returns `None` if a restart or reload is already pending, because that is reported

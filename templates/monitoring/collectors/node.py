@@ -1,11 +1,12 @@
 #!/usr/bin/python3 -B
-"""Managed by hacluster. Prints the state of the file systems, and of the units and certificates in the ledger."""
+"""Managed by hacluster. Prints the state of file systems and updates, and of the ledger's units and certificates."""
 
 # {% include "python/embed_hacluster_node.j2" %}
 
 import binascii
 import json
 import re
+import time
 from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
@@ -16,6 +17,7 @@ from hacluster_node import check, output_of
 
 LEDGER = Path("/var/lib/hacluster/ledger.json")
 COMMIT_FAILURE = Path("/run/hacluster-commit-check/failure")
+UPDATES_CACHE = Path("/run/hacluster-metrics/security-updates")
 K3S_CERTIFICATES = ["server/tls/serving-kube-apiserver.crt", "agent/client-kubelet.crt"]
 # The DER of a certificate's validity (RFC 5280): a sequence of two values, each a UTCTime or a GeneralizedTime.
 VALIDITY = re.compile(rb"\x30[\x1e\x20\x22](\x17\x0d\d{12}Z|\x18\x0f\d{14}Z){2}")
@@ -78,7 +80,25 @@ def refuses_writes(device: str, mountpoint: str) -> bool:
     return error.strip().endswith(("Read-only file system", "Input/output error"))
 
 
+def count_security_updates() -> int:
+    """Runs apt only after the packages or their lists have changed, because it needs about a second of CPU."""
+    changed = max(Path(path).stat().st_ctime for path in ("/var/lib/dpkg/status", "/var/lib/apt/lists"))
+    if not UPDATES_CACHE.exists() or UPDATES_CACHE.stat().st_mtime <= changed:
+        simulation = output_of("apt-get", "-sq", "--with-new-pkgs", "upgrade", timeout=30)
+        UPDATES_CACHE.write_text(str(len(re.findall(r"(?im)^Inst \S+ \[\S+\] \(\S+ [^)]*-security", simulation))))
+    return int(UPDATES_CACHE.read_text() or 0)
+
+
+def needs_reboot() -> bool:
+    booted = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
+    has_new_kernel = any(kernel.lstat().st_ctime > booted for kernel in Path("/boot").glob("vmlinuz-*"))
+    return has_new_kernel or Path("/run/reboot-required").exists()
+
+
 def main() -> None:
+    emit("hacluster_reboot_required", needs_reboot())
+    with check("updates"):
+        emit("hacluster_security_updates", count_security_updates())
     if COMMIT_FAILURE.parent.exists():
         emit("hacluster_commits_failing", COMMIT_FAILURE.exists())
     for device, mountpoint in writable_ext4_mounts().items():

@@ -18,6 +18,7 @@ mod drill_command;
 mod rotate_ca;
 mod bookworm;
 mod boot_order;
+mod busy_database;
 mod s3_faults;
 mod disruption_budget;
 mod second_year;
@@ -78,6 +79,7 @@ mod major_upgrade;
 mod masked_copy;
 mod online_upgrade;
 mod members;
+mod node_down;
 mod node_outage;
 mod patch;
 mod pitr;
@@ -194,6 +196,7 @@ const OTHERS: &[&[Drill]] = &[
     apps::DRILLS,
     real_apps::DRILLS,
     app_operations::DRILLS,
+    node_down::DRILLS,
     slow_node::DRILLS,
     vagrant::DRILLS,
     real_kernel::DRILLS,
@@ -202,6 +205,7 @@ const OTHERS: &[&[Drill]] = &[
     backup_faults::DRILLS,
     bookworm::DRILLS,
     boot_order::DRILLS,
+    busy_database::DRILLS,
     cgroup_v2::DRILLS,
     clients::DRILLS,
     clock_skew::DRILLS,

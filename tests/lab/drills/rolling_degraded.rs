@@ -54,7 +54,7 @@ fn member_down_before_roll(stage: &mut Stage) -> Result<String> {
     let preset = "preset  = \"fast\"";
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
     let applied = stage.expect(1, &APPLY)?;
-    let expected = "unhealthy patroni member nas";
+    let expected = "nothing was changed: without nas,";
     ensure!(applied.combined().contains(expected), "'{expected}' is missing: {}", applied.describe());
     let restarted = restart_order(&started_steps(stage)?);
     ensure!(restarted.is_empty(), "{restarted:?} were restarted: {}", applied.describe());

@@ -98,7 +98,7 @@ fn add_collectors(input: &mut Input, node: &str, up: &[Option<f64>]) {
     if !input.keys().any(|selector| selector.starts_with("node_time_seconds") && selector.contains(node)) {
         input.insert(format!("node_time_seconds{{{target}}}"), while_up(0.0));
     }
-    for name in ["node", "consul", "nomad"] {
+    for name in ["node", "consul", "nomad", "containers"] {
         input.insert(
             format!(r#"hacluster_unit_active{{{target}, unit="hacluster-collect@{name}.timer"}}"#),
             while_up(1.0),

@@ -6,13 +6,20 @@ use std::process::Command;
 
 use super::Cluster;
 
-/// Stubs for Patroni: `curl` prints the cluster state, and `patronictl` records its arguments.
-const STUBS: [(&str, &str); 2] =
-    [("curl", "#!/bin/sh\ncat \"$HERE/cluster\""), ("patronictl", "#!/bin/sh\necho \"$@\" >>\"$HERE/told\"")];
+/// `curl` prints the cluster state, `patronictl` records its arguments, and `runuser` stands for psql.
+const STUBS: [(&str, &str); 3] = [
+    ("curl", "#!/bin/sh\ncat \"$HERE/cluster\""),
+    ("patronictl", "#!/bin/sh\necho \"$@\" >>\"$HERE/told\""),
+    ("runuser", "#!/bin/sh\ncase $* in *datallowconn*) printf 'app\\0' ;; *) printf %s \"$UNLOGGED\" ;; esac"),
+];
 
 /// Runs the script once for each of up to seven simulated minutes, and returns the minute and the
 /// candidate of its switchover, if any.
 fn switchover_result(members: &str) -> Option<(usize, String)> {
+    switchover_with_unlogged(members, "")
+}
+
+fn switchover_with_unlogged(members: &str, tables: &str) -> Option<(usize, String)> {
     let temp_dir = tempfile::tempdir().unwrap();
     let dir = temp_dir.path();
     let script = Cluster::lab().file_text("nas/file:/usr/local/sbin/patroni-hand-back");
@@ -26,8 +33,9 @@ fn switchover_result(members: &str) -> Option<(usize, String)> {
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
     (1..=7).find_map(|minute| {
         let mut run = Command::new("python3");
-        let output = run.arg(dir.join("hand-back")).env("PATH", &path).env("HERE", dir).output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let output = run.env("UNLOGGED", tables).arg(dir.join("hand-back")).env("PATH", &path).env("HERE", dir).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() || error.contains("empty the unlogged tables sessions"), "{error}");
         let calls = fs::read_to_string(dir.join("told")).ok()?;
         let to = calls.split("--candidate ").nth(1)?.split(' ').next()?;
         Some((minute, to.to_owned()))
@@ -50,6 +58,7 @@ fn the_nas_switches_over_to_a_caught_up_node() {
         Some((5, "node2".into()))
     );
     assert_eq!(switchover_result(&cluster("\"pause\": true, ", &[nas.clone(), node2.clone()])), None);
+    assert_eq!(switchover_with_unlogged(&cluster("", &[nas.clone(), node2.clone()]), "sessions"), None);
     // Under write load, Patroni reports a lag until the replica has published its position too.
     assert_eq!(switchover_result(&cluster("", &[nas.clone(), node1.clone()])), Some((5, "node1".into())));
     let behind = member("node1", "replica", (1 << 20) + 1, 100);

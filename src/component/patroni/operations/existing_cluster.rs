@@ -48,7 +48,6 @@ impl ExistingCluster {
         format!(
             "{leader} is the PostgreSQL primary{others}, managed by an existing Patroni.\n\
              hacluster will set up its own etcd alongside, then replace that Patroni with its own.\n\
-             pg_hba.conf will have only the default rules and those in [[postgres.hba]].\n\
              PostgreSQL keeps running. For about a minute, there is no failover if {leader} fails.\n"
         )
     }

@@ -24,5 +24,5 @@ select jsonb_build_object(
         from pg_database where not datistemplate and datname <> 'postgres'),
     'rules', (select coalesce(json_agg(json_build_object(
         'type', type, 'databases', database, 'users', user_name, 'address', address, 'netmask', netmask,
-        'method', auth_method) order by line_number), '[]')
+        'method', auth_method, 'options', options) order by line_number), '[]')
         from pg_hba_file_rules where error is null))

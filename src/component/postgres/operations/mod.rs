@@ -5,5 +5,6 @@
 
 pub(crate) mod dsn;
 pub(crate) mod import;
+pub(crate) mod unlogged_tables;
 pub(crate) mod upgrade;
 pub(crate) mod tuning_report;

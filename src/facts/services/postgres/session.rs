@@ -18,17 +18,23 @@ const NO_LOGGING_OPTIONS: &str = "-c log_statement=none -c log_duration=off -c l
 /// matches its package.
 const READ_ONLY_OPTIONS: &str =
     "-c default_transaction_read_only=on -c statement_timeout=8s -c timescaledb.disable_load=on";
-/// The additional options for changes, which the session defaults of a database must not block.
-const WRITE_OPTIONS: &str = "-c default_transaction_read_only=off -c statement_timeout=0";
+/// The additional options for changes, which the session defaults of a database must not block. A change gives
+/// up a lock request before an application's deadlock check could end the application's transaction.
+const WRITE_OPTIONS: &str = "-c default_transaction_read_only=off -c statement_timeout=0 -c lock_timeout=300ms \
+                     -c deadlock_timeout=10ms -c log_lock_waits=off -c lc_messages=C";
 
 impl PostgresServer {
     /// Returns the command that runs psql as the superuser with peer authentication, reading
     /// statements from standard input. It uses setpriv, which opens no PAM session and logs
     /// nothing.
     pub fn psql_command(&self, database: &str, is_read_only: bool) -> String {
-        let access = if is_read_only { READ_ONLY_OPTIONS } else { WRITE_OPTIONS };
+        let (access, name) = if is_read_only {
+            (READ_ONLY_OPTIONS, "")
+        } else {
+            (WRITE_OPTIONS, "PGAPPNAME=hacluster-apply ")
+        };
         format!(
-            "setpriv --reuid=postgres --regid=postgres --init-groups --reset-env env PGOPTIONS={} {}",
+            "setpriv --reuid=postgres --regid=postgres --init-groups --reset-env env {name}PGOPTIONS={} {}",
             quote(&session_options(access)),
             self.psql_call(database)
         )

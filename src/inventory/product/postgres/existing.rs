@@ -27,6 +27,7 @@ const MANAGED_PARAMETERS: [&str; 15] = [
     "wal_log_hints",
 ];
 const MANAGED_PREFIXES: [&str; 4] = ["archive_", "lc_", "recovery_", "ssl"];
+const PASSWORD_METHODS: [&str; 3] = ["scram-sha-256", "md5", "password"];
 const ANY_ADDRESS: &str = "0.0.0.0/0";
 
 /// The configuration of an existing cluster, as reported by its primary.
@@ -84,6 +85,15 @@ struct Rule {
     address: Option<String>,
     netmask: Option<IpAddr>,
     method: String,
+    options: Option<Vec<String>>,
+}
+
+/// The result of a rule for one database and user. It has no table if hacluster's own rules replace it.
+#[derive(Default)]
+struct Conversion {
+    table: String,
+    /// The rule and the reason why it loses its meaning.
+    warning: Option<String>,
 }
 
 impl ExistingSettings {
@@ -122,7 +132,7 @@ impl ExistingSettings {
     /// Returns each `pg_hba.conf` rule that the inventory does not carry over, with the reason.
     pub(crate) fn omitted_rules(&self) -> Vec<String> {
         let pairs = self.rules.iter().flat_map(|rule| rule.pairs().map(move |pair| (rule, pair)));
-        pairs.filter_map(|(rule, (database, user))| rule.convert(self, database, user).err()).collect()
+        pairs.filter_map(|(rule, (database, user))| rule.convert(self, database, user).warning).collect()
     }
 
     /// Returns whether a `[[postgres.hba]]` rule can refer to this database and user.
@@ -169,47 +179,49 @@ impl User {
 }
 
 impl Rule {
-    /// Returns one `[[postgres.hba]]` table per database and user of the rule, or a comment for each pair
-    /// that is not carried over.
+    /// Returns one `[[postgres.hba]]` table per database and user of the rule, and a comment for each pair
+    /// that does not keep its meaning.
     fn texts(&self, found: &ExistingSettings) -> Vec<String> {
-        let comment = |omitted: String| format!("\n# Not carried over from pg_hba.conf: {omitted}\n");
         let text = |(database, user): (&str, &str)| {
-            self.convert(found, database, user).unwrap_or_else(|omitted| Some(comment(omitted)))
+            let Conversion { table, warning } = self.convert(found, database, user);
+            let comment =
+                warning.map(|warning| format!("\n# Not carried over from pg_hba.conf: {warning}\n"));
+            comment.unwrap_or_default() + &table
         };
-        self.pairs().filter_map(text).collect()
+        self.pairs().map(text).collect()
     }
 
     fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.databases.iter().flat_map(|database| self.users.iter().map(move |user| (&**database, &**user)))
     }
 
-    /// Returns the table for one database and user, or `None` if hacluster generates its own rule for such
-    /// connections. The error is the rule and the reason why it has no table.
-    fn convert(
-        &self,
-        found: &ExistingSettings,
-        database: &str,
-        user: &str,
-    ) -> Result<Option<String>, String> {
-        let (kind, network) = (self.r#type.as_str(), self.network());
-        let omit = |reason: &str| {
-            let rule =
-                [kind, database, user, &network, &self.method].map(|word| word.escape_debug().to_string());
-            Err(format!("`{}` ({reason})", rule.join(" ").replace("  ", " ")))
+    fn convert(&self, found: &ExistingSettings, database: &str, user: &str) -> Conversion {
+        let (kind, network, method) = (self.r#type.as_str(), self.network(), self.method.as_str());
+        // The value of an option can be a password.
+        let options =
+            self.options.iter().flatten().map(|option| option.split('=').next().unwrap_or_default());
+        let options: Vec<&str> = options.collect();
+        let warning = |reason: &str| {
+            let words = [kind, database, user, &network, method].into_iter().chain(options.iter().copied());
+            let words = words.filter(|word| !word.is_empty()).map(|word| word.escape_debug().to_string());
+            Some(format!("`{}` ({reason})", Vec::from_iter(words).join(" ")))
         };
-        let (is_local, is_reject) = (kind == "local", self.method == "reject");
-        let is_from_node = is_local || network.starts_with("127.");
+        let omit = |reason: &str| Conversion { table: String::new(), warning: warning(reason) };
+        let (is_local, is_password) =
+            (kind == "local", options.is_empty() && PASSWORD_METHODS.contains(&method));
+        let is_kept = options.is_empty() && ["reject", "peer"].contains(&method);
+        let is_from_node = is_local || network.starts_with("127.") || network == "::1/128";
         let is_system = database == "replication" || user == "postgres";
         if is_system || (is_from_node && user == "all") {
-            let is_replaced = !is_reject && (is_system || !is_local || self.method == "scram-sha-256");
+            let is_replaced = is_password || (is_system && is_kept && method == "peer");
             return if is_replaced {
-                Ok(None)
+                Conversion::default()
             } else {
                 omit("the cluster's own connections need the default rules")
             };
         }
-        let is_ipv4 = network == ANY_ADDRESS || self.netmask.is_some_and(|mask| mask.is_ipv4());
-        if !is_local && !is_ipv4 {
+        let is_prefix = |mask: IpAddr| matches!(mask, IpAddr::V4(mask) if mask.to_bits().leading_ones() == mask.to_bits().count_ones());
+        if !is_local && network != ANY_ADDRESS && !self.netmask.is_some_and(is_prefix) {
             return omit("only IPv4 networks are supported");
         }
         if !["local", "host", "hostssl", "hostnossl"].contains(&kind) {
@@ -218,13 +230,23 @@ impl Rule {
         if !found.declares(database, user) {
             return omit("its user or database is not in the inventory");
         }
+        // Without a table, the default rules would admit the user with only a password.
+        let (method, warning) = match method {
+            _ if is_password => (None, None),
+            _ if is_kept => (Some(method), None),
+            "trust" if options.is_empty() => (None, warning("these connections will need a password")),
+            _ => (
+                Some("reject"),
+                warning("its authentication is not supported, so these connections are rejected"),
+            ),
+        };
         let address = if is_local { String::new() } else { format!("address = \"{network}\"\n") };
-        let is_kept = is_reject || self.method == "peer";
-        let method = if is_kept { format!("method = \"{}\"\n", self.method) } else { String::new() };
+        let method = method.map(|method| format!("method = \"{method}\"\n")).unwrap_or_default();
         let (database, user) = (quoted(database), quoted(user));
-        Ok(Some(format!(
+        let table = format!(
             "\n[[postgres.hba]]\ntype = \"{kind}\"\ndatabase = {database}\nuser = {user}\n{address}{method}"
-        )))
+        );
+        Conversion { table, warning }
     }
 
     /// Returns the rule's network in CIDR notation, its host name, or an empty string for a local rule.
@@ -232,6 +254,9 @@ impl Rule {
         let address = self.address.as_deref().unwrap_or_default();
         match (address.parse(), self.netmask) {
             _ if address == "all" => ANY_ADDRESS.to_owned(),
+            (_, Some(IpAddr::V4(mask))) if mask.to_bits().leading_ones() != mask.to_bits().count_ones() => {
+                format!("{address} {mask}")
+            }
             (Ok(address), Some(IpAddr::V4(mask))) => {
                 Cidr::new(address, u8::try_from(mask.to_bits().leading_ones()).unwrap_or(32)).to_string()
             }
@@ -293,6 +318,12 @@ mod tests {
         for (found, rule) in [
             (with_rule("host", "app", "fd00::/ffff:ffff::", "md5"), "`host app app fd00::/32 md5`"),
             (with_rule("host", "app", "kiosk.lan", "reject"), "`host app app kiosk.lan reject`"),
+            (
+                with_rule("host", "app", "10.0.0.5/255.0.0.255", "md5"),
+                "`host app app 10.0.0.5 255.0.0.255 md5`",
+            ),
+            (with_rule("host", "postgres", "all", "cert"), "`host app postgres 0.0.0.0/0 cert`"),
+            (with_rule("host", "all", "127.0.0.0/255.0.0.0", "trust"), "`host app all 127.0.0.0/8 trust`"),
             (with_rule("local", "all", "", "reject"), "`local app all reject`"),
             (with_rule("local", "nobody", "", "peer"), "`local app nobody peer`"),
             (with_rule("local", "all", "", "peer"), "`local app all peer`"),
@@ -301,6 +332,22 @@ mod tests {
             let (omitted, text) = (found.omitted_rules(), found.text());
             assert!(omitted.len() == 1 && omitted[0].starts_with(rule), "{rule}: {omitted:?}");
             assert!(text.contains(rule) && !text.contains("[[postgres.hba]]"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_rule_that_requires_more_than_a_password_rejects() {
+        for (method, option, ending) in [
+            ("scram-sha-256", Some("clientcert=verify-full"), "method = \"reject\"\n"),
+            ("ldap", Some("ldapbindpasswd=hidden"), "method = \"reject\"\n"),
+            ("pam", None, "method = \"reject\"\n"),
+            ("trust", None, "address = \"10.0.0.0/8\"\n"),
+        ] {
+            let mut found = with_rule("hostssl", "app", "10.0.0.0/255.0.0.0", method);
+            found.rules[0].options = option.map(|option| vec![option.to_owned()]);
+            let (warnings, text) = (found.omitted_rules(), found.text());
+            assert!(warnings.len() == 1 && text.contains(&warnings[0]), "{method}: {warnings:?}");
+            assert!(text.ends_with(ending) && !text.contains("hidden"), "{text}");
         }
     }
 

@@ -109,6 +109,8 @@ table! {
         tls_certificate: Option<SecretName>;
         /// secret with the private key of `tls_certificate`
         tls_key: Option<SecretName>;
+        /// allow a planned move of the primary although it empties unlogged tables that have rows
+        discard_unlogged_tables: bool = false;
         /// whether a watchdog resets the node if Patroni hangs; "software" loads the kernel's own if there is no other
         watchdog: Watchdog = Watchdog::Automatic;
         /// data directory; /var/lib/postgresql/VERSION/CLUSTER by default

@@ -24,11 +24,10 @@ NETWORK_TIMEOUTS = {
     "tcp_user_timeout": "30000",
 }
 # CREATE SUBSCRIPTION contains the source's password, so statements stay out of logs and statistics.
-# The replica role keeps imported event triggers from firing.
 CLUSTER_SETTINGS = """
 set log_statement = none; set log_min_duration_statement = -1; set log_min_duration_sample = -1;
 set log_transaction_sample_rate = 0; set log_min_error_statement = panic; set track_activities = off;
-set pg_stat_statements.track = none; set pgaudit.log = none; set session_replication_role = replica
+set pg_stat_statements.track = none; set pgaudit.log = none
 """
 
 
@@ -43,7 +42,9 @@ class Cluster:
     def conninfo(self, database: str) -> str:
         # An imported database can have a default role without privileges.
         # pg_restore commits each object. It need not wait for the disk, because the agent's next commit does.
-        options = f"{MONEY_FORMAT} -c role=none -c synchronous_commit=off"
+        # The replica role keeps imported triggers from firing, also for pg_restore's refresh of a materialized view.
+        options = f"{MONEY_FORMAT} -c role=none -c synchronous_commit=off -c session_replication_role=replica"
+        options += " -c event_triggers=off" * (self.version >= 17)
         return make_dsn(
             host="/var/run/postgresql", port=self.port, dbname=database, options=options, application_name=APPLICATION
         )
