@@ -91,30 +91,73 @@ pub(crate) fn refusals(
                 && change.change.new_value("state") == Some("active")
         });
         for change in changes {
-            let (step, host) = (&resources[change.index], change.host.as_str());
-            let member = step.item.as_deref();
-            let why = if !step.rolling || step.group != Some(group) {
-                let is_checked =
-                    !step.confirm && !gains_member && disrupted_groups(step, change, view).contains(&group);
-                group.blocks_host_outage(host, view).filter(|_| is_checked).map(|refusal| refusal.message)
-            } else if interrupts_member(step, change) && group.is_member_healthy(host, member, view) {
-                Some(format!("{} members restart only while all others are healthy", group.name()))
-            } else {
-                let is_checked =
-                    !gains_member && (!step.guest || change.kind.manage().is_disrupted_by(&change.change));
-                group
-                    .blocks_disruption(host, member, view)
-                    .filter(|_| is_checked)
-                    .map(|refusal| refusal.message)
-            };
-            if let Some(why) = why {
+            let step = &resources[change.index];
+            if let Some(why) = refusal(step, change, group, observed, gains_member) {
                 let steps = refused.entry(format!("without {absent}, {why}")).or_default();
                 steps.insert(format!("{}/{}", step.playbook, step.step));
             }
+        }
+    }
+    for change in changes {
+        let step = &resources[change.index];
+        if let Some(why) = last_instance_refusal(step, change, resources, observed) {
+            refused.entry(why).or_default().insert(format!("{}/{}", step.playbook, step.step));
         }
     }
     let describe = |(why, steps): (String, BTreeSet<String>)| {
         format!("{why} (`--exclude {}` applies the rest)", Vec::from_iter(steps).join(","))
     };
     refused.into_iter().map(describe).collect()
+}
+
+fn refusal(
+    step: &Resource,
+    change: &Assessment,
+    group: GroupId,
+    observed: &ObservedState,
+    gains_member: bool,
+) -> Option<String> {
+    let (host, member, view) = (change.host.as_str(), step.item.as_deref(), &observed.view);
+    if !step.rolling || step.group != Some(group) {
+        let is_checked =
+            !step.confirm && !gains_member && disrupted_groups(step, change, view).contains(&group);
+        group.blocks_host_outage(host, view).filter(|_| is_checked).map(|refusal| refusal.message)
+    } else if interrupts_member(step, change) && group.is_member_healthy(host, member, view) {
+        Some(format!("{} members restart only while all others are healthy", group.name()))
+    } else {
+        let is_checked =
+            !gains_member && (!step.guest || change.kind.manage().is_disrupted_by(&change.change));
+        group.blocks_disruption(host, member, view).filter(|_| is_checked).map(|refusal| refusal.message)
+    }
+}
+
+/// A serial restart relies on the step's other hosts to serve the clients in the meantime.
+fn last_instance_refusal(
+    step: &Resource,
+    change: &Assessment,
+    resources: &[Resource],
+    observed: &ObservedState,
+) -> Option<String> {
+    let Kind::Unit(unit) = &change.kind else { return None };
+    if observed.unreachable.is_empty()
+        || step.rolling
+        || !is_serial_change(step, change)
+        || !interrupts_member(step, change)
+    {
+        return None;
+    }
+    let is_same_step = |other: &&Resource| {
+        (&other.playbook, &other.step, &other.item) == (&step.playbook, &step.step, &step.item)
+    };
+    let hosts = resources.iter().filter(is_same_step).filter_map(Resource::host);
+    let others: Vec<&str> = hosts.filter(|host| *host != change.host).collect();
+    let is_last = !others.is_empty() && others.iter().all(|host| observed.unreachable.contains_key(*host));
+    is_last.then(|| {
+        format!(
+            "without {}, a restart of {} on {} would interrupt its clients",
+            others.join(", "),
+            unit.name,
+            change.host
+        )
+    })
 }

@@ -1,12 +1,14 @@
 #!/usr/bin/python3 -I
 """Managed by hacluster. Runs a migration, and cancels its lock request before queries have queued for a second.
 
-usage: hacluster-guard-migration URL_FILE SECONDS COMMAND...
+usage: hacluster-guard-migration LOGIN_FILE SECONDS COMMAND...
 
-The command gets the remaining seconds as its last argument. It runs again once the lock is free, but only if the
-canceled statement was in a transaction block, whose other statements were rolled back too.
+The command gets standard input, and the remaining seconds in place of the argument SECONDS. It runs again once the lock
+is free, but only if the canceled statement was in a transaction block, whose other statements were rolled back too.
 """
 
+import json
+import os
 import subprocess
 import sys
 import time
@@ -47,6 +49,7 @@ CANCEL = """do $$ declare before record; after record; begin
         after.state ~ 'aborted' or after.query ~* '^rollback', before.xact_start < before.query_start)::text, false);
 end $$; select current_setting('hacluster.is_atomic') = 'true'"""
 OPEN_TRANSACTIONS = "select 1 from pg_locks where virtualtransaction = any(%(transactions)s)"
+TIMEOUTS: dict[str, Any] = {"connect_timeout": 3, "tcp_user_timeout": 9000}
 SESSION = "-c role=none -c statement_timeout=5s -c lock_timeout=0 -c default_transaction_read_only=off"
 
 
@@ -61,9 +64,16 @@ class Cancellation(NamedTuple):
         return f"queries queued behind the migration, which waited for {self.table or 'a lock'} because of {holders}"
 
 
+def in_memory(content: bytes) -> str:
+    """Returns the path of a file that exists until this process ends."""
+    descriptor = os.memfd_create("migration")
+    os.write(descriptor, content)
+    return f"/proc/self/fd/{descriptor}"
+
+
 class Database:
-    def __init__(self, url: str) -> None:
-        self.url = url
+    def __init__(self, url: str, ca: str) -> None:
+        self.login = {"dsn": url, "sslrootcert": in_memory(ca.encode()), "options": SESSION}
         self.connection: psycopg2.extensions.connection | None = None
         self.error = ""
 
@@ -71,7 +81,7 @@ class Database:
         """Returns no rows after an error, which the migration meets and reports too."""
         try:
             if not self.connection or self.connection.closed:
-                self.connection = psycopg2.connect(self.url, connect_timeout=3, tcp_user_timeout=9000, options=SESSION)
+                self.connection = psycopg2.connect(psycopg2.extensions.make_dsn(**self.login), **TIMEOUTS)
                 self.connection.autocommit = True
             cursor = self.connection.cursor()
             cursor.execute(statement, parameters or None)
@@ -98,9 +108,9 @@ class Database:
             time.sleep(POLL_SECONDS)
 
 
-def run_guarded(command: list[str], database: Database) -> tuple[int, list[Cancellation]]:
+def run_guarded(command: list[str], input_path: str, database: Database) -> tuple[int, list[Cancellation]]:
     started, cancellations = time.monotonic(), []
-    with subprocess.Popen(command) as migration:
+    with Path(input_path).open() as stdin, subprocess.Popen(command, stdin=stdin) as migration:
         while migration.poll() is None:
             cancellations += database.cancel_blocked(time.monotonic() - started)
             with suppress(subprocess.TimeoutExpired):
@@ -108,10 +118,12 @@ def run_guarded(command: list[str], database: Database) -> tuple[int, list[Cance
     return migration.returncode, cancellations
 
 
-def main(url_file: str, seconds: str, *command: str) -> int | str:
-    database, end = Database(Path(url_file).read_text().strip()), time.monotonic() + int(seconds)
+def main(login_file: str, seconds: str, *command: str) -> int | str:
+    database, end = Database(**json.loads(Path(login_file).read_text())), time.monotonic() + int(seconds)
+    input_path = in_memory(sys.stdin.buffer.read())
     while True:
-        status, cancellations = run_guarded([*command, f"{end - time.monotonic():.0f}"], database)
+        arguments = [f"{end - time.monotonic():.0f}" if word == "SECONDS" else word for word in command]
+        status, cancellations = run_guarded(arguments, input_path, database)
         if not status or not cancellations:
             return status
         last = cancellations[-1]

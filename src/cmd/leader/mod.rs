@@ -63,6 +63,19 @@ fn execute(ui: &Ui, globals: &Globals, action: LeaderAction<'_>, is_approved: bo
     Ok(Exit::Clean)
 }
 
+async fn prepare_member(
+    ui: &Ui,
+    hosts: &LockedHosts,
+    action: LeaderAction<'_>,
+    members: &[&str],
+) -> Result<(), Failure> {
+    match action {
+        LeaderAction::Reinit(member) => prepare_reinit(ui, hosts, member).await,
+        LeaderAction::Restart(member) if members.contains(&member) => await_copies(hosts, member).await,
+        _ => Ok(()),
+    }
+}
+
 async fn send_request(
     ui: &Ui,
     workspace: &Workspace,
@@ -71,16 +84,16 @@ async fn send_request(
 ) -> Result<(), Failure> {
     let needs = health::group_needs(workspace);
     let (reached, mut observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
+    let probers = connect::probers_for(&reached);
     if let LeaderAction::Switchover(to) = action {
-        candidates::wait_for_lag(ui, to, &connect::probers_for(&reached), &needs, &mut observed).await;
+        candidates::wait_for_lag(ui, to, &probers, &needs, &mut observed).await;
     }
     let mut members = workspace.names_with_role("patroni");
     members.retain(|name| reached.ok.contains_key(*name));
     let leader = recipient(action, &observed, &members)?;
     let request = action.to_request(workspace, &observed, &leader)?;
     if let LeaderAction::Switchover(_) = action {
-        let checked =
-            unlogged_tables::check_move(workspace, &observed.view, &connect::probers_for(&reached).ok).await;
+        let checked = unlogged_tables::check_move(workspace, &observed.view, &probers.ok).await;
         checked.map_err(|why| unsafe_state_error(&why))?;
     }
     // Prompting before the hosts are locked is safe: Patroni rejects the request if the roles change in the
@@ -92,20 +105,15 @@ async fn send_request(
     let (hosts, _) =
         checkout::lock_cluster_with(ui, workspace, &reached.ok, &request.command, UnlistedPolicy::Warn)
             .await?;
-    match action {
-        LeaderAction::Reinit(member) => prepare_reinit(ui, &hosts, member).await?,
-        LeaderAction::Restart(member) if members.contains(&member) => await_copies(&hosts, member).await?,
-        _ => {}
-    }
-    let entry = HistoryEntry::start(ui, workspace, &request.command);
-    let started = Instant::now();
+    prepare_member(ui, &hosts, action, &members).await?;
+    let (entry, started) = (HistoryEntry::start(ui, workspace, &request.command), Instant::now());
     let sent = async {
         if let LeaderAction::Switchover(_) = action {
             announce_switchover(ui, &hosts, &leader).await?;
         }
         request.send(&hosts, &leader).await.map_err(|why| Failure::on_host(&leader, why.trim()))?;
         let Some(name) = &request.candidate else { return Ok(()) };
-        new_primary::require(name, &connect::probers_for(&reached), &needs, &mut observed).await
+        new_primary::require(name, &probers, &needs, &mut observed).await
     };
     entry.finish(sent.await)?;
     if let LeaderAction::Maintenance(command) = action {

@@ -26,6 +26,9 @@ pub struct NomadJob {
     pub name: String,
     /// The template of the job specification, in HCL or in the JSON format of Nomad's API.
     pub template: String,
+    /// The start of the command line that deploys the job.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    wrapper: String,
     #[serde(skip)]
     pub text: Option<Secret>,
     #[serde(skip)]
@@ -97,7 +100,8 @@ impl ResourceKind for NomadJob {
         }
         // `printf` is built into the shell, so the specification appears in no process's arguments.
         let text = quote(self.text.as_ref().map_or("", Secret::expose));
-        Script::new(format!("printf %s {text} | {PROGRAM} deploy {name}"))
+        let command = format!("{} {PROGRAM} deploy {name}", self.wrapper);
+        Script::new(format!("printf %s {text} | {}", command.trim_start()))
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {

@@ -7,7 +7,7 @@ DO $$ DECLARE blocker int; BEGIN
     END LOOP;
     PERFORM set_config('hacluster.blocker', blocker::text, false);
 END $$;
-SELECT format('process %s of %s in %s, %s since %s: %s', pid, coalesce(usename, backend_type), datname, state,
-    date_trunc('second', xact_start), regexp_replace(left(query, 80), '\s+', ' ', 'g'))
+SELECT format('process %s of %s in %s: %s (%s since %s)', pid, coalesce(usename, backend_type), datname,
+    regexp_replace(left(query, 80), '\s+', ' ', 'g'), state, date_trunc('second', xact_start))
 FROM pg_stat_activity WHERE pid::text = current_setting('hacluster.blocker')
 UNION ALL SELECT 'a prepared transaction; see pg_prepared_xacts' WHERE current_setting('hacluster.blocker') = '0';

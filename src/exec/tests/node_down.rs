@@ -40,3 +40,11 @@ fn only_a_change_that_can_cost_a_quorum_is_refused() {
     insta::assert_snapshot!(refusals(&cluster, "unit:etcd-patroni@n1.service"), @"without n3, etcd members restart only while all others are healthy (`--exclude etcd/service` applies the rest)");
     assert!(refusals(&cluster, "package:pgbouncer").contains("etcd would lose quorum"));
 }
+
+#[test]
+fn the_last_instance_of_a_service_is_not_restarted() {
+    let inventory = INVENTORY.replace("docker = {}", r#"docker = { hosts = ["n1", "n3"] }"#);
+    let cluster = TestModel::new(&inventory, &playbook::built_in().unwrap(), None);
+    insta::assert_snapshot!(refusals(&cluster, "unit:docker.service"), @"without n3, a restart of docker.service on n1 would interrupt its clients (`--exclude docker/service` applies the rest)");
+    assert_eq!(refusals(&cluster, "command:release web"), "");
+}

@@ -301,7 +301,8 @@ impl Worker<'_> {
         index: usize,
         host: &str,
     ) -> Result<Assessment, String> {
-        let member = self.planner.resources[index].item.as_deref();
+        let step = &self.planner.resources[index];
+        let member = step.item.as_deref();
         let seconds = if self.has_unverified_change(group) { VERIFY_SECONDS } else { SAFETY_WAIT_SECONDS };
         let mut deadline = Instant::now() + Duration::from_secs(seconds);
         loop {
@@ -312,8 +313,7 @@ impl Worker<'_> {
                 continue;
             }
             let assessment = self.reassess(index, host)?;
-            let (view, interrupts) =
-                (self.view(), interrupts_member(&self.planner.resources[index], &assessment));
+            let (view, interrupts) = (self.view(), interrupts_member(step, &assessment));
             let no_successor = || group.plan_handover(host, member, &view).err().filter(|_| interrupts);
             let newly_unhealthy = || self.check_failures_before_change(group, &assessment, &view);
             let is_healthy = group.is_member_healthy(host, member, &view);
@@ -324,12 +324,11 @@ impl Worker<'_> {
             let refusal =
                 group.blocks_disruption(host, member, &view).or_else(newly_unhealthy).or_else(unhealthy_peer);
             let why = match refusal.or_else(no_successor) {
-                _ if assessment.change.is_none() => return Ok(assessment),
-                Some(why) => why,
+                Some(why) if !assessment.change.is_none() => why,
                 None if assessment.change.blocked_reason().is_some() => {
                     return Err(describe_difference(&assessment));
                 }
-                None => return Ok(assessment),
+                _ => return Ok(assessment),
             };
             if self.should_stop_waiting(group) {
                 return Err(STOPPED.to_owned());

@@ -28,6 +28,7 @@ const MANAGED_PARAMETERS: [&str; 15] = [
 ];
 const MANAGED_PREFIXES: [&str; 4] = ["archive_", "lc_", "recovery_", "ssl"];
 const PASSWORD_METHODS: [&str; 3] = ["scram-sha-256", "md5", "password"];
+const UNSUPPORTED: &str = "its authentication is not supported, so these connections are rejected";
 const ANY_ADDRESS: &str = "0.0.0.0/0";
 
 /// The configuration of an existing cluster, as reported by its primary.
@@ -204,7 +205,7 @@ impl Rule {
         let warning = |reason: &str| {
             let words = [kind, database, user, &network, method].into_iter().chain(options.iter().copied());
             let words = words.filter(|word| !word.is_empty()).map(|word| word.escape_debug().to_string());
-            Some(format!("`{}` ({reason})", Vec::from_iter(words).join(" ")))
+            Some(format!("`{}` ({reason})", words.collect::<Vec<_>>().join(" ")))
         };
         let omit = |reason: &str| Conversion { table: String::new(), warning: warning(reason) };
         let (is_local, is_password) =
@@ -214,31 +215,18 @@ impl Rule {
         let is_system = database == "replication" || user == "postgres";
         if is_system || (is_from_node && user == "all") {
             let is_replaced = is_password || (is_system && is_kept && method == "peer");
-            return if is_replaced {
-                Conversion::default()
-            } else {
-                omit("the cluster's own connections need the default rules")
-            };
+            let reason = "the cluster's own connections need the default rules";
+            return if is_replaced { Conversion::default() } else { omit(reason) };
         }
-        let is_prefix = |mask: IpAddr| matches!(mask, IpAddr::V4(mask) if mask.to_bits().leading_ones() == mask.to_bits().count_ones());
-        if !is_local && network != ANY_ADDRESS && !self.netmask.is_some_and(is_prefix) {
-            return omit("only IPv4 networks are supported");
-        }
-        if !["local", "host", "hostssl", "hostnossl"].contains(&kind) {
-            return omit("the connection type is not supported");
-        }
-        if !found.declares(database, user) {
-            return omit("its user or database is not in the inventory");
+        if let Some(reason) = self.unsupported_part(found, database, user) {
+            return omit(reason);
         }
         // Without a table, the default rules would admit the user with only a password.
         let (method, warning) = match method {
             _ if is_password => (None, None),
             _ if is_kept => (Some(method), None),
             "trust" if options.is_empty() => (None, warning("these connections will need a password")),
-            _ => (
-                Some("reject"),
-                warning("its authentication is not supported, so these connections are rejected"),
-            ),
+            _ => (Some("reject"), warning(UNSUPPORTED)),
         };
         let address = if is_local { String::new() } else { format!("address = \"{network}\"\n") };
         let method = method.map(|method| format!("method = \"{method}\"\n")).unwrap_or_default();
@@ -247,6 +235,17 @@ impl Rule {
             "\n[[postgres.hba]]\ntype = \"{kind}\"\ndatabase = {database}\nuser = {user}\n{address}{method}"
         );
         Conversion { table, warning }
+    }
+
+    fn unsupported_part(&self, found: &ExistingSettings, database: &str, user: &str) -> Option<&'static str> {
+        let is_prefix = |mask: IpAddr| matches!(mask, IpAddr::V4(mask) if mask.to_bits().leading_ones() == mask.to_bits().count_ones());
+        if self.r#type != "local" && self.network() != ANY_ADDRESS && !self.netmask.is_some_and(is_prefix) {
+            return Some("only IPv4 networks are supported");
+        }
+        if !["local", "host", "hostssl", "hostnossl"].contains(&self.r#type.as_str()) {
+            return Some("the connection type is not supported");
+        }
+        (!found.declares(database, user)).then_some("its user or database is not in the inventory")
     }
 
     /// Returns the rule's network in CIDR notation, its host name, or an empty string for a local rule.

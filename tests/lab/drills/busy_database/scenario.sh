@@ -40,7 +40,7 @@ grants() {
     log_in
     sql 'create table first ()' 'create table second ()' 'create table dropped ()'
     printf '%s\n' '[[postgres.user]]' 'name = "analyst"' '[[postgres.grant]]' 'user = "analyst"' 'database = "app"' \
-        'schema = "public"' 'on = "tables"' 'privileges = ["select"]' >>"$HACLUSTER_FILE"
+        'schema = "public"' 'on = "tables"' 'privileges = ["SELECT"]' >>"$HACLUSTER_FILE"
     sql begin 'alter table second add a int' 'select pg_sleep(25)' 'alter table first add a int' 'drop table dropped' commit &
     local migration=$!
     apply >apply.log 2>&1 || { cat apply.log && false; }
@@ -57,9 +57,7 @@ behind_reader() {
     pgbench -n -T $(($1 + 8)) -R 20 -l --log-prefix=latency -f <(echo 'insert into shop_order default values') >/dev/null &
     queries=$!
     sleep 1
-    # The shell drops the time limit that the guard appends.
-    /usr/bin/python3 "$here/../../../../templates/app/guard_migration.py" <(echo postgresql://) 200 \
-        bash -c 'exec "${@:1:$#-1}"' - "${@:2}" >migration.log 2>&1 || status=$?
+    /usr/bin/python3 "$here/../../../../templates/app/guard_migration.py" login.json 200 "${@:2}" </dev/null >migration.log 2>&1 || status=$?
     wait $reader $queries
     LONGEST=$(sort -nk3 latency.* | tail -n 1 | awk '{ print int($3 / 1000) }')
     rm latency.*
@@ -71,6 +69,7 @@ behind_reader() {
 migrations() {
     local django=(django/bin/django-admin migrate --pythonpath "$here/django" --settings settings shop)
     log_in
+    jq -n --arg ca "$(hacluster output ca_certificate)" '{url: "postgresql://?sslmode=verify-full", $ca}' >login.json
     "${django[@]}" 0001
     behind_reader 60 "${django[@]}" 0002
     echo "longest query behind a reader of 60 s: $LONGEST ms with Django" >&3
@@ -88,7 +87,7 @@ unlogged_tables() {
     sql 'create unlogged table sessions as select generate_series(1, 1000)' 'create unlogged table empty ()'
     prints 0 'moves: app.public.sessions.' hacluster explain data
     prints 1 "$refusal" hacluster switchover --auto-approve
-    prints 1 "$refusal" hacluster node drain "$before" --auto-approve
+    prints 1 "$refusal" hacluster node drain "$before"
     prints 1 "$refusal" hacluster patch --reboot --auto-approve
     sed -i 's/^\[postgres\]/&\nmax_connections = 300/' "$HACLUSTER_FILE"
     prints 1 'discard_unlogged_tables' apply

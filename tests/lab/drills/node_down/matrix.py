@@ -1,4 +1,4 @@
-"""Runs every command, and an apply of each playbook, while the node in the argument is off.
+"""Runs every command, or an apply of each playbook, while a node is off: matrix.py NODE commands|playbooks.
 
 Each must succeed on the remaining nodes, or refuse before it has changed anything. The commands come from the help text
 and the playbooks from the ledgers, so new ones join by themselves.
@@ -14,7 +14,7 @@ import time
 from collections import Counter, defaultdict
 from pathlib import Path
 
-DOWN = sys.argv[1]
+DOWN, PART = sys.argv[1:]
 NODES = [node for node in ("node1", "node2", "node3") if node != DOWN]
 READ_ONLY_SECTIONS = ("Monitor", "Reference", "Global options")
 EXEMPT = {"destroy": "ends the site on purpose", "rehearse": "works on a copy"}
@@ -42,7 +42,9 @@ def on(node, script):
 
 
 def state():
-    local = [f"{path} {path.read_bytes()}" for path in Path("new").glob("*.*") if path.is_file()]
+    local = [
+        f"{path} {path.read_bytes()}" for path in Path("new").glob("*.*") if path.is_file() and path.suffix != ".old"
+    ]
     return {*local, *(f"{node} {line}" for node in NODES for line in on(node, STATE).splitlines())}
 
 
@@ -63,20 +65,21 @@ def attempt(*arguments):
 
 
 def change_playbooks():
-    """A blank line in each of a playbook's files makes `apply` rewrite them, and restart or reload their services."""
+    """A blank line in each of a playbook's files makes `apply` rewrite them, and restart or reload their services.
+
+    A refused change stays pending, and would block the playbooks that depend on it, so those come first.
+    """
     files = defaultdict(lambda: defaultdict(list))
     for node in NODES:
         ledger = json.JSONDecoder().raw_decode(on(node, "cat /var/lib/hacluster/ledger.json"))[0]
         for resource, entry in ledger["owned"].items():
             if path := resource.partition(f"{node}/file:")[2]:
                 files[entry["playbook"]][node].append(path)
-    for playbook, paths in sorted(files.items()):
-        for node in paths:
-            on(node, f'for file in {shlex.join(paths[node])}; do echo >>"$file"; done')
-        outcome = attempt("apply", "--auto-approve", "--no-diff", "--target", playbook)
-        for node in paths if outcome == "refused" else []:
-            on(node, f"truncate -s -1 {shlex.join(paths[node])}")
-        yield outcome
+    graph = json.loads(run("hacluster", "--json", "graph").stdout.splitlines()[-1])
+    for playbook in (component["name"] for component in reversed(graph["components"]) if component["name"] in files):
+        for node, paths in files[playbook].items():
+            on(node, f'for file in {shlex.join(paths)}; do echo >>"$file"; done')
+        yield attempt("apply", "--auto-approve", "--no-diff", "--target", playbook)
 
 
 def commands(*words):
@@ -98,15 +101,19 @@ def run_commands():
     for name, text in commands():
         placeholders = re.findall(r"<(\w+)", re.search("Usage: .*", text)[0])
         arguments = ARGUMENTS.get(name) or " ".join(PLACEHOLDERS.get(one, "sample") for one in placeholders)
-        arguments += " --auto-approve" * ("--auto-approve" in text) + " --confirm cold" * ("--confirm <" in text)
+        needs_name = "--confirm <" in text and "--clone" not in arguments
+        arguments += " --auto-approve" * ("--auto-approve" in text) + " --confirm cold" * needs_name
         primary = on(NODES[0], "etcdctl get --print-value-only /hac/cold/leader").strip()
         replica = next(node for node in NODES if node != primary)
         if name == "app deploy":
             with Path("new/web/server.py").open("a") as source:
                 source.write("# Another release.\n")
+        inventory = Path("new/cluster.toml").read_text()
         yield attempt(*name.split(), *arguments.format(replica=replica).split())
+        if name in ("rollback", "node add", "node remove"):
+            Path("new/cluster.toml").write_text(inventory)
 
 
-outcomes = Counter([*change_playbooks(), *run_commands()])
-print(f"without {DOWN}: {outcomes['proceeded']} of {outcomes.total()} proceeded, {outcomes['refused']} refused")
+outcomes = Counter({"commands": run_commands, "playbooks": change_playbooks}[PART]())
+print(f"without {DOWN}: {outcomes['proceeded']} of {outcomes.total()} {PART} proceeded, {outcomes['refused']} refused")
 sys.exit(f"{outcomes['fault']} operations failed after a change" if outcomes["fault"] else None)

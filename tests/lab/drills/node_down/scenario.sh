@@ -9,7 +9,7 @@ exec 3>&1 >&2
 trap 'jobs -p | xargs -r kill 2>/dev/null || :' EXIT
 
 on() { lab enter "$1" sh -ec "cd /; $2"; }
-sql() { hacluster psql app -- -XAtq -c "$1"; }
+sql() { PGPASSWORD=$(hacluster output postgres.app.password) psql -wXAtq -h 192.168.15.200 -U app -c "$1"; }
 get() { curl -qfsS -m 20 --noproxy '*' --cacert ca.crt --connect-to ::192.168.15.100: https://web.example.org/; }
 
 download() {
@@ -65,13 +65,13 @@ alerts() {
     on node1 'docker kill board-clock-1'
     on node2 'docker kill $(docker ps -qf name=app-web)'
     on node3 'for _ in 1 2 3; do until docker kill $(docker ps -qf "name=app-worker.(blue|green)"); do sleep 1; done; sleep 4; done 2>/dev/null'
-    on node3 'systemctl stop app-worker@*'
-    prints 2 'hacluster logs app-worker --on node3' hacluster status
-    on node3 'hacluster-app start worker'
     mailed 'ContainerRestarted on node2' 'hacluster app logs web --on node2'
     mailed 'AppJobFailed on node1' 'repeat the job with'
     mailed 'ComposeServiceDown on node1' board
     mailed 'ContainerRestarting on node3' app-worker
+    on node3 'systemctl stop app-worker@*'
+    prints 2 'hacluster logs app-worker --on node3' hacluster status
+    on node3 'hacluster-app start worker'
     sql 'alter table former_bills rename to bills'
     on node1 'systemctl start app-worker.job-bill; grep -E "^hacluster_(container_memory|app_job_due)" /run/hacluster-metrics/containers.prom'
     apply
@@ -83,6 +83,8 @@ power_off() {
     [[ $1 != node1 ]] || builder=node2
     sed -i "s/^build_on = .*/build_on = \"$builder\"/" "$HACLUSTER_FILE"
     lab kill "$1"
+    # Each command would otherwise wait for the ARP timeout.
+    ip route add unreachable "192.168.15.10${1#node}"
     sleep 25
     eventually get
     for _ in $(seq 20000); do
@@ -92,12 +94,17 @@ power_off() {
     LOAD=$!
 }
 
-# release_and_return NODE: the node misses a release with a migration, and must not serve the old version.
-release_and_return() {
+# release_without NODE: the node misses a release with a migration.
+release_without() {
     sed -i "s/^VERSION = .*/VERSION = \"without $1\"/" new/web/server.py
     echo "create table without_$1 ();" >"new/web/migrations/$1.sql"
     prints 4 'Apply' hacluster app deploy web --auto-approve
     prints 0 "without $1" get
+}
+
+# power_on NODE: the node must not serve the old version, and one apply brings it up to date.
+power_on() {
+    ip route del unreachable "192.168.15.10${1#node}"
     lab boot "$1"
     eventually prints 2 "web is outdated on this node" hacluster status
     prints 0 '<>' on "$1" 'echo "<$(docker ps -qf name=app-web)>"'
@@ -111,15 +118,18 @@ release_and_return() {
 
 missed_release() {
     power_off node3
-    release_and_return node3
+    release_without node3
+    power_on node3
 }
 
 matrix() {
     local node
     for node in node1 node2 node3; do
         power_off $node
-        /usr/bin/python3 -B "$here/matrix.py" $node >&3
-        release_and_return $node
+        /usr/bin/python3 -B "$here/matrix.py" $node commands >&3
+        release_without $node
+        /usr/bin/python3 -B "$here/matrix.py" $node playbooks >&3
+        power_on $node
     done
 }
 
