@@ -3,6 +3,7 @@
 use std::fs;
 
 use crate::cli::{TestProject, VALID_INVENTORY};
+use crate::overrides::{codes, problems, write};
 
 const PLAYBOOK: &str = r#"[playbook]
 name  = "shop"
@@ -34,7 +35,7 @@ after   = ["how it is set"]       # the old name
 command = { run = "shop", creates = "/run/shop" }
 "#;
 
-const TEMPLATE: &str = "shop.procs={{ shop.procs }} {{ shop.level }} {{ computed.postgres_hosts|length }}\n";
+const TEMPLATE: &str = "shop.procs={{ shop.procs }} {{ shop.level }} {{ computed.with.postgres|length }}\n";
 
 fn shop(playbook: &str, table: &str) -> TestProject {
     let project = TestProject::new(&format!("{VALID_INVENTORY}\n[shop]\n{table}"));
@@ -59,7 +60,6 @@ fn old_names_work_until_fmt_replaces_them() {
     cluster.toml:32:1: warning[HAC-W120]: the value "norm" of `shop.level` is deprecated; use "normal"
     playbooks/shop.toml:27:12: warning[HAC-W125]: the value "how it is set" of `step.after` is deprecated; use "config"
     templates/shop.j2:1:15: warning[HAC-W126]: `shop.procs` is deprecated; use `shop.workers`
-    templates/shop.j2:1:49: warning[HAC-W126]: `computed.postgres_hosts` is deprecated; use `computed.with.postgres`
     hint: `hacluster fmt --upgrade` updates the files without changing their meaning
     hint: PostgreSQL is not sized for the nodes' hardware; in [postgres], set tuning = "oltp" (causes a rolling restart) or tuning = "off"
     "#);
@@ -87,13 +87,6 @@ fn an_old_step_name_selects_the_same_resources() {
     assert!(new.out.contains("shop.conf"), "{}", new.err);
     assert_eq!((old.code, &old.out), (0, &new.out));
     insta::assert_snapshot!(old.err, @"warning[HAC-W127]: `shop/how it is set` is deprecated; use `shop/config`");
-}
-
-#[test]
-fn an_old_flag_warns_once() {
-    let ended = TestProject::new("").run(&["drift-check", "--tell", "true"]);
-    let warnings: Vec<&str> = ended.err.lines().filter(|line| line.contains("HAC-W127")).collect();
-    assert_eq!(warnings, ["warning[HAC-W127]: `--tell` is deprecated; use `--notify`"]);
 }
 
 #[test]
@@ -155,14 +148,17 @@ fn each_built_in_warning_has_its_own_code() {
 }
 
 #[test]
-fn renamed_flags_keep_working() {
-    let project = shop(PLAYBOOK, "");
-    for flag in ["--host=node1", "-host=node1"] {
-        assert_eq!(project.run(&["render", flag, "shop.j2"]).out, "shop.procs=4 normal 3\n");
-    }
-    for line in ["alerts silence --node node1", "redis promote node1 --allow-data-loss"] {
-        let words: Vec<&str> = line.split(' ').chain(["-f", "missing.toml"]).collect();
-        let error = project.run(&words).err;
-        assert!(error.contains("is deprecated") && error.contains("missing.toml"), "{error}");
-    }
+fn a_former_built_in_name_is_unknown() {
+    let validate =
+        |tables: &str| problems(&TestProject::new(&format!("{VALID_INVENTORY}{tables}")), &["validate"]);
+    assert_eq!(codes(&validate("[redis]\nloss = '1s'\n")), ["HAC-E010"]);
+    let found = validate("[truenas]\naddress = '192.168.15.50'\nplatform = 'scale'\n").concat();
+    assert!(found.contains("run `fmt --upgrade` with hacluster 0.4.0"), "{found}");
+}
+
+#[test]
+fn a_template_sees_the_preset_as_written() {
+    let project = TestProject::new(&VALID_INVENTORY.replace("[postgres]", "[postgres]\npreset = 'normal'"));
+    write(&project, "templates/own.j2", "{{ postgres.preset }}");
+    assert_eq!(project.run(&["render", "--on", "node1", "own.j2"]).out.trim_end(), "normal");
 }

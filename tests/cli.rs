@@ -128,8 +128,8 @@ fn validation_errors_show_their_source_location() {
     assert_eq!((json.code, json.err.as_str()), (1, ""));
     let lines: Vec<serde_json::Value> = json.out.lines().map(|l| serde_json::from_str(l).unwrap()).collect();
     assert_eq!(lines[0]["version"], 1);
-    assert_eq!((&lines[1]["code"], &lines[1]["places"][0]["line"]), (&"HAC-E010".into(), &3.into()));
-    assert_eq!((&lines[2]["type"], &lines[2]["reason"]), (&"error".into(), &"configuration".into()));
+    assert_eq!((&lines[1]["code"], &lines[1]["locations"][0]["line"]), (&"HAC-E010".into(), &3.into()));
+    assert_eq!((&lines[2]["type"], &lines[2]["cause"]), (&"error".into(), &"configuration".into()));
 }
 
 #[test]

@@ -19,8 +19,8 @@ INTEGRATION_TESTS = {
     r"^docs/|^playbooks/|^src/inventory/|^tests/promises": "reference::",
     r"^(src|templates|playbooks)/": "architecture::",
     r"^(playbooks|templates)/": "playbooks::comments:: playbooks::declarations:: playbooks::restart_policy:: "
-    "playbooks::shell:: playbooks::systems:: the_alert_reference compat::overrides:: compat::offline::",
-    r"^inventories/": "compat::examples:: inventory::layout:: readme:: vagrant::",
+    "playbooks::shell:: playbooks::systems:: the_alert_reference offline::",
+    r"^inventories/": "offline:: inventory::layout:: readme:: vagrant::",
     r"^src/inventory/|^tests/cases/(inventory|foreign|values)": "inventory::every inventory::hints:: "
     "inventory::values:: inventory::foreign:: inventory::proposals:: validate:: aliases::",
     r"^src/(facts|plan|playbook)/|^tests/cases/": "cases::",
@@ -46,7 +46,7 @@ COMPONENT_PLAYBOOKS = {
 # The drills for the commands that nearly every drill runs. Other commands get all drills that run them.
 COMMAND_DRILLS = {
     "drift": ["drift-file", "drift-table", "drift-timer", "drift-cron", "pending-configuration"],
-    "status": ["json-fields", "diagnostics", "plan-writes-nothing", "year"],
+    "status": ["diagnostics", "plan-writes-nothing", "year"],
 }
 # The drills for a change to the engine, or to the lab's own code.
 ENGINE_DRILLS = ("apply-fresh-hosts", "second-apply", "drift-file", "unreachable-host", "rolling-restart-for-setting")

@@ -22,7 +22,7 @@ fn errors(project: &TestProject) -> String {
     let output = project.run(&["--json", "validate"]);
     let lines = output.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let describe = |line: Value| {
-        let (location, text) = (&line["places"][0], |value: &Value| value.as_str().unwrap().to_owned());
+        let (location, text) = (&line["locations"][0], |value: &Value| value.as_str().unwrap().to_owned());
         format!(
             "{}:{} {} {}\n",
             text(&location["file"]),
@@ -112,7 +112,7 @@ fn an_unusable_base_file_is_an_error() {
     let all = [nested, syntax, literal, not_toml, TestProject::new(OVERLAY)];
     insta::assert_snapshot!(all.iter().map(errors).collect::<String>(), @"
     shared/base.toml:2 HAC-E243 a base file cannot extend another file
-    shared/base.toml:3 HAC-E001 `subnet` is 10.0.0.0/24 without quotes; a string must be quoted
+    shared/base.toml:3 HAC-E001 invalid TOML: invalid float, expected nothing
     shared/base.toml:2 HAC-E060 `password` contains a literal secret
     cluster.toml:3 HAC-E243 the base file shared/notes.txt is not a .toml file
     cluster.toml:3 HAC-E243 cannot read the base file shared/base.toml: No such file or directory (os error 2)

@@ -55,7 +55,7 @@ fn an_unreachable_host_is_reported_with_its_line_and_the_next_step() {
     let json = run_offline(&project, &["--json", "hosts", "trust", "node2"]);
     let last: serde_json::Value = serde_json::from_str(json.out.lines().last().unwrap()).unwrap();
     assert_eq!((json.code, json.err.as_str()), (4, ""));
-    assert_eq!((&last["type"], &last["kind"]), (&"unreachable".into(), &"no_route".into()));
+    assert_eq!((&last["type"], &last["cause"]), (&"unreachable".into(), &"no_route".into()));
     let added = run_offline(&project, &["node", "add", "node4", "192.168.15.104", "--role=-etcd"]);
     assert_eq!(added.code, 4, "{}", added.err);
     assert!(added.err.ends_with(": address = \"192.168.15.104\"\n"), "{}", added.err);

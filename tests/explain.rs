@@ -42,8 +42,8 @@ fn outcome_without(project: &TestProject, hosts: &str, component: &str) -> Strin
     let run_output = project.run(&["--json", "explain", "faults", "--without", hosts]);
     let mut rows =
         run_output.out.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
-    let row = rows.find(|row| row["what"] == component).unwrap_or_else(|| panic!("{}", run_output.out));
-    row["then"].as_str().unwrap().to_owned()
+    let row = rows.find(|row| row["subject"] == component).unwrap_or_else(|| panic!("{}", run_output.out));
+    row["outcome"].as_str().unwrap().to_owned()
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn plan_error(project: &TestProject, variables: &[(&str, &str)]) -> String {
     let output = run(project, &["--json", "plan"], variables);
     let problem: serde_json::Value = serde_json::from_str(output.out.lines().nth(1).unwrap()).unwrap();
     assert_eq!((output.code, &problem["code"]), (1, &"HAC-E245".into()), "{}", output.out);
-    assert_eq!(problem["places"][0]["line"], 34);
+    assert_eq!(problem["locations"][0]["line"], 34);
     format!("{}\n", problem["message"].as_str().unwrap())
 }
 

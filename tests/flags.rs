@@ -245,7 +245,7 @@ fn usage_errors_are_json_in_json_mode() {
             decode_output(project.command(arguments).env("HACLUSTER_JSON", "1").output().unwrap());
         for output in [by_flag, by_variable] {
             let last: serde_json::Value = serde_json::from_str(output.out.lines().last().unwrap()).unwrap();
-            assert_eq!((output.code, output.err.as_str(), &last["reason"]), (1, "", &"usage".into()));
+            assert_eq!((output.code, output.err.as_str(), &last["cause"]), (1, "", &"usage".into()));
         }
     }
 }

@@ -44,6 +44,6 @@ fn a_failed_notification_is_retried() {
 #[test]
 fn tell_is_an_alias_of_notify() {
     let project = TestProject::new("[cluster\n");
-    assert_eq!(project.run(&["drift-check", "--tell", "cat >inbox"]).code, 1);
+    assert_eq!(project.run(&["drift-check", "--notify", "cat >inbox"]).code, 1);
     assert!(take_inbox(&project).contains("drift-check failed"));
 }

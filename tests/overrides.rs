@@ -22,7 +22,7 @@ pub(crate) fn problems(project: &TestProject, command: &[&str]) -> Vec<String> {
     let records =
         ended.out.lines().chain(ended.err.lines()).filter_map(|line| serde_json::from_str(line).ok());
     let describe = |record: serde_json::Value| {
-        let (at, text) = (&record["places"][0], |key: &str| record[key].as_str().unwrap_or_default());
+        let (at, text) = (&record["locations"][0], |key: &str| record[key].as_str().unwrap_or_default());
         let file = at["file"].as_str().unwrap_or_default();
         let line = format!("{} {file}:{} {} | {}", text("code"), at["line"], text("message"), text("help"));
         (record["type"] == "problem").then_some(line)
@@ -32,6 +32,12 @@ pub(crate) fn problems(project: &TestProject, command: &[&str]) -> Vec<String> {
 
 pub(crate) fn codes(problems: &[String]) -> Vec<&str> {
     problems.iter().map(|line| &line[..8]).collect()
+}
+
+/// Marks `text` as a copy of the current built-in file at `path`, without moving its lines.
+pub(crate) fn marked_copy(path: &str, text: &str) -> String {
+    let marker = inventory::origin::current_marker(path).unwrap();
+    format!("{{# {marker} #}}{text}")
 }
 
 fn with_files(files: &[(&str, &str)]) -> TestProject {
@@ -111,11 +117,11 @@ fn a_step_can_be_disabled_only_if_no_file_needs_it() {
 }
 
 #[test]
-fn a_copy_is_reported_only_if_it_follows_another_version() {
+fn an_edited_copy_needs_the_current_marker() {
     let copy = builtin::text("playbooks/patroni.toml")
         .unwrap()
         .replace("\"python3-etcd\"]", "\"python3-etcd\", \"jq\"]");
-    assert_eq!(validate(&[("playbooks/patroni.toml", &copy)]), [""; 0]);
+    assert_eq!(codes(&validate(&[("playbooks/patroni.toml", &copy)])), ["HAC-E151"]);
     let template = format!("{}Nice=1\n", builtin::text("templates/patroni/unit.j2").unwrap());
     let marked = |playbook_digest: &str, template_digest: &str| {
         let copy =
@@ -124,13 +130,14 @@ fn a_copy_is_reported_only_if_it_follows_another_version() {
         validate(&[("playbooks/patroni.toml", &copy), ("templates/patroni/unit.j2", &template)])
     };
     let found = marked("00000000", "00000000");
-    assert_eq!(codes(&found), ["HAC-W151", "HAC-W151"]);
+    assert_eq!(codes(&found), ["HAC-E151", "HAC-E151"]);
     let hinted = |index: usize| &found[index].split("based_on = \"").nth(1).unwrap()[..8];
     assert_eq!(marked(hinted(0), hinted(1)), [""; 0]);
 }
 
 fn validate_template(text: &str) -> Vec<String> {
-    validate(&[("templates/base/limits.conf.j2", text), ("templates/part.j2", "\n\n{{ nope }}")])
+    let path = "templates/base/limits.conf.j2";
+    validate(&[(path, &marked_copy(path, text)), ("templates/part.j2", "\n\n{{ nope }}")])
 }
 
 #[test]
@@ -179,15 +186,19 @@ fn a_byte_order_mark_and_crlf_change_nothing() {
     assert_eq!(result(|text| format!("\u{feff}{}", text.replace('\n', "\r\n"))), result(str::to_owned));
 }
 
+/// The SSH key is missing, which stops each command after it has loaded the playbooks and before it connects.
 #[test]
-fn a_rules_template_without_the_shared_recording_rules_gets_them_in_a_second_file() {
-    let project = super::cli::TestProject::new(&format!("{}[monitoring]\n", super::cli::VALID_INVENTORY));
-    let render = || project.run(&["render", "monitoring/missing-records.yml.j2", "--on", "node1"]).out;
-    assert!(render().ends_with("groups: []\n"), "{}", render());
-    let directory = project.path().join("templates/monitoring");
-    std::fs::create_dir_all(&directory).unwrap();
-    std::fs::write(directory.join("rules.yml.j2"), "groups: []\n").unwrap();
-    assert!(render().contains("record: hacluster:failover\n"), "{}", render());
+fn an_outdated_copy_stops_only_the_commands_that_roll_out() {
+    let project =
+        TestProject::new(&format!("{VALID_INVENTORY}[ssh]\nkey = \"missing-key\"\nagent = false\n"));
+    write(&project, "templates/patroni/may-lead.j2", "#!/bin/sh\ntrue\n");
+    for command in [&["validate"][..], &["plan"], &["apply", "--auto-approve"]] {
+        assert!(codes(&problems(&project, command)).contains(&"HAC-E151"), "{command:?}");
+    }
+    for command in [&["status"][..], &["switchover", "--auto-approve"], &["lock", "status"]] {
+        let error = project.run(command).err;
+        assert!(error.contains("missing-key") && !error.contains("HAC-E151"), "{command:?}: {error}");
+    }
 }
 
 #[test]

@@ -246,13 +246,6 @@ fn included_templates(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn every_template_is_used() {
-    // Users' copies of a released playbook still refer to the retired templates listed here.
-    let retired = [
-        "backup/restore.sh.j2",
-        "backup/restore-timescaledb.sh.j2",
-        "patroni/nodelay.py.j2",
-        "patroni/wake_replica.timer.j2",
-    ];
     let (cluster, playbooks) = (Cluster::lab(), hacluster::base::builtin::playbooks());
     let steps = cluster.playbooks.iter().flat_map(Playbook::steps);
     let used: BTreeSet<&str> = steps
@@ -270,7 +263,6 @@ fn every_template_is_used() {
                 .flat_map(|name| included_templates(cluster.renderer.text(name).unwrap())),
         )
         .chain(playbooks.values().flat_map(|source| included_templates(&source.text)))
-        .chain(retired)
         // An inventory names this template, as the `file` of a Compose project.
         .chain(["coolify/compose.yaml.j2"])
         .collect();

@@ -57,11 +57,15 @@ fn fenced_blocks(text: &str, language: &str) -> Vec<String> {
 
 #[test]
 fn every_toml_block_is_an_inventory_or_a_playbook() {
+    assert_toml_blocks_parse(all_documents());
+}
+
+pub(crate) fn assert_toml_blocks_parse(pages: impl IntoIterator<Item = (String, String)>) {
     let first = fenced_blocks(&read_page("README.md"), "toml").remove(0);
     let of_page = |(name, text): (String, String)| {
         fenced_blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b))
     };
-    let blocks: Vec<(String, String)> = all_documents().into_iter().flat_map(of_page).collect();
+    let blocks: Vec<(String, String)> = pages.into_iter().flat_map(of_page).collect();
     assert!(!blocks.is_empty());
     for (name, block) in blocks {
         assert_toml_block_parses(&name, &block, &first);

@@ -60,6 +60,8 @@ fn an_application_key_is_refused_unless_it_lists_the_runtime() {
         let setting =
             format!("[settings]\nnew = {{ type = \"number\", default = 0, {runtimes} doc = \"\" }}\n");
         let tables = format!("[docker]\n[[app]]\nimage = \"a:1\"\n{key} = 2");
+        let marker = hacluster::inventory::origin::current_marker("playbooks/app.toml").unwrap();
+        let playbook = playbook.replacen("[playbook]\n", &format!("[playbook]\n{marker}\n"), 1);
         errors("app", &playbook.replace("[settings]\n", &setting), &tables)
             .map(|text| text.contains("HAC-E265"))
     };

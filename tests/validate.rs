@@ -15,7 +15,7 @@ fn problem_lines(project: &TestProject) -> Vec<String> {
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
     all.filter(|one| one["type"] == "problem")
         .map(|one| {
-            let at = &one["places"][0];
+            let at = &one["locations"][0];
             let file = text(&at["file"]);
             let file = file.rsplit('/').next().unwrap_or_default();
             format!(
@@ -59,21 +59,12 @@ fn one_run_names_what_is_wrong_in_every_file() {
 fn playbook_errors_are_reported_like_inventory_errors() {
     let of = |playbook: &[u8]| problem_lines(&with_playbook(VALID_INVENTORY, playbook)).join("\n");
     let changed = |from: &str, to: &str| of(MINE.replace(from, to).as_bytes());
-    let utf16: Vec<u8> = MINE.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let utf32: Vec<u8> = MINE.chars().flat_map(|c| u32::from(c).to_be_bytes()).collect();
+    let utf16: Vec<u8> = format!("\u{feff}{MINE}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     let cases = [
-        (of(&utf32), "is encoded as UTF-32 (big endian), but hacluster requires UTF-8"),
-        (
-            of(b"{\"playbook\": {}}"),
-            "HAC-E001 mine.toml:1 this file looks like JSON, but a playbook must be TOML",
-        ),
-        (
-            of(b"playbook:\n  name: mine\n"),
-            "HAC-E001 mine.toml:1 this file looks like YAML, but a playbook must be TOML",
-        ),
-        (of(&utf16), "is encoded as UTF-16 (little endian), but hacluster requires UTF-8"),
+        (of(b"playbook:\n  name: mine\n"), "HAC-E001 mine.toml:1 invalid TOML"),
+        (of(&utf16), "HAC-E003 mine.toml:1 the file is not UTF-8"),
         (changed("title =", "titel ="), "HAC-E082 mine.toml:3 unknown key `titel` | did you mean `title`?"),
-        (changed("\"mine\"\non", "\"mine\non"), "HAC-E001 mine.toml:3 the string value of"),
+        (changed("\"mine\"\non", "\"mine\non"), "HAC-E001 mine.toml:3 invalid TOML: invalid basic string"),
         (
             changed("on =", "needs = [\"etdc\"]\non ="),
             "HAC-E043 mine.toml:4 no playbook is named \"etdc\" | did you mean \"etcd\"?",

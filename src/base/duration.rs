@@ -7,10 +7,11 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use jiff::{Span, SpanRelativeTo};
 use serde::de::{self, Deserialize, Deserializer, Unexpected, Visitor};
 
 /// Describes the syntax of a duration, for use in hints.
-pub const SYNTAX: &str = "an integer and a unit (ms, s, m, h or d)";
+pub const SYNTAX: &str = "a duration such as 90s, 1h30m or 7d";
 
 /// A unit of time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,12 +27,30 @@ pub const MINUTES: Unit = Unit { suffix: "m", name: "minutes", millis: 60_000 };
 const HOURS: Unit = Unit { suffix: "h", name: "hours", millis: 3_600_000 };
 pub const DAYS: Unit = Unit { suffix: "d", name: "days", millis: 86_400_000 };
 
-/// Parses an integer that is followed by a unit.
+/// Parses a duration in the notation of Go, systemd, Prometheus or `PostgreSQL`, such as `1h30m` or `5 min`.
 pub fn parse(text: &str) -> Option<Duration> {
-    let (number, suffix) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
-    let unit =
-        [MILLISECONDS, SECONDS, MINUTES, HOURS, DAYS].into_iter().find(|unit| unit.suffix == suffix)?;
-    number.parse::<u64>().ok()?.checked_mul(unit.millis).map(Duration::from_millis)
+    // A text such as `10:30:00` is a time of day, and a month has no fixed length.
+    let span = text.parse::<Span>().ok().filter(|span| !span.is_negative() && !text.contains(':'))?;
+    let years = Duration::from_hours(u64::try_from(span.get_years()).ok()? * 365 * 24);
+    let rest = span.years(0).to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
+    Some(years + Duration::try_from(rest).ok()?)
+        .filter(|length| length.subsec_nanos().is_multiple_of(1_000_000))
+}
+
+/// Returns a duration as an integer and a unit, which all services read. A text in that form is unchanged.
+pub fn simplify(text: &str) -> Option<String> {
+    let (length, suffix) = (parse(text)?, text.trim_start_matches(|c: char| c.is_ascii_digit()));
+    if [DAYS, HOURS, MINUTES, SECONDS, MILLISECONDS].iter().any(|unit| unit.suffix == suffix) {
+        return Some(text.to_owned());
+    }
+    Some(format(length))
+}
+
+/// Formats `length` in the largest unit up to hours that divides it.
+pub fn format(length: Duration) -> String {
+    let in_unit =
+        |unit: Unit| Some(format!("{}{}", unit.count(length).filter(|count| *count > 0)?, unit.suffix));
+    [HOURS, MINUTES, SECONDS, MILLISECONDS].into_iter().find_map(in_unit).unwrap_or_else(|| "0s".to_owned())
 }
 
 impl Unit {
@@ -110,10 +129,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_duration_is_an_integer_and_a_unit() {
+    fn a_duration_needs_a_unit() {
         let millis = ["5ms", "5s", "5m", "5h", "5d"].map(|text| parse(text).unwrap().as_millis());
         assert_eq!(millis, [5, 5000, 300_000, 18_000_000, 432_000_000]);
-        for text in ["", "5", "s", "-5s", "1.5s", "5 s", "5M", "1h30m", "5µs", "18446744073709551615d"] {
+        assert_eq!(
+            ["60s", "7d", "1h30m", "1.5 s"].map(|text| simplify(text).unwrap()),
+            ["60s", "7d", "90m", "1500ms"]
+        );
+        for text in ["", "5", "s", "-5s", "1mo", "10:30:00", "5µs", "18446744073709551615d"] {
             assert_eq!(parse(text), None, "{text}");
         }
     }
@@ -121,7 +144,7 @@ mod tests {
     #[test]
     fn a_flag_takes_a_bare_number_in_its_own_unit() {
         let minutes = |text| MINUTES.parse_flag(text, 1..=1440).ok();
-        assert_eq!(["90", "90m", "120s", "1d"].map(minutes), [90, 90, 2, 1440].map(Some));
+        assert_eq!(["90", "1h30m", "120s", "1d"].map(minutes), [90, 90, 2, 1440].map(Some));
         assert_eq!(["0", "1441", "2d", "90s", "soon"].map(minutes), [None; 5]);
     }
 

@@ -1,28 +1,13 @@
 //! Matches patterns with `*` and `?`, as used in known-hosts files and command-line flags.
 
-/// Returns whether `text` matches `pattern`, in which `*` matches any text and `?` matches any
-/// single byte. The search backtracks only to the most recent `*`.
+use glob::Pattern;
+
+/// Returns whether `text` matches `pattern`, in which `*` matches any text and `?` matches any character.
 pub fn matches(pattern: &str, text: &str) -> bool {
-    let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
-    let (mut p, mut t, mut star) = (0, 0, None);
-    while t < text.len() {
-        match pattern.get(p) {
-            Some(b'*') => {
-                star = Some((p, t));
-                p += 1;
-            }
-            Some(byte) if *byte == b'?' || *byte == text[t] => {
-                p += 1;
-                t += 1;
-            }
-            _ => {
-                let Some((star_p, star_t)) = star else { return false };
-                star = Some((star_p, star_t + 1));
-                (p, t) = (star_p + 1, star_t + 1);
-            }
-        }
-    }
-    pattern[p..].iter().all(|byte| *byte == b'*')
+    // A bracket is literal, as in `[host]:port`, and `**` has no special meaning.
+    let mut characters: Vec<char> = pattern.replace('[', "[[]").chars().collect();
+    characters.dedup_by(|next, previous| (*next, *previous) == ('*', '*'));
+    Pattern::new(&String::from_iter(characters)).is_ok_and(|pattern| pattern.matches(text))
 }
 
 #[cfg(test)]
@@ -45,6 +30,7 @@ mod tests {
             ("1*1*1", "192.168.15.101", true),
             ("1*2*x", "192.168.15.101", false),
             ("a.c", "abc", false),
+            ("[a*]:22**", "[ab]:2222", true),
         ];
         for (pattern, text, matched) in cases {
             assert_eq!(matches(pattern, text), matched, "{pattern} / {text}");

@@ -133,7 +133,7 @@ fn print_result(
             Ok(Exit::Error)
         }
         Err(why) => {
-            ui.json(&json!({ "type": "unreachable", "host": host, "why": why }))?;
+            ui.json(&json!({ "type": "unreachable", "host": host, "message": why }))?;
             if !ui.is_json() {
                 ui.print_error(why);
             }

@@ -1,7 +1,6 @@
 //! The `fmt` command: formats the inventory and, with `--upgrade`, replaces deprecated names.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use clap::Args;
 use serde_json::json;
@@ -10,7 +9,6 @@ use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{Problem, Problems};
 use crate::base::replace::replace_file;
-use crate::base::span::Source;
 use crate::inventory::alias::{Aliases, replay};
 use crate::inventory::{Catalog, Inventory, examine, format_inventory};
 use crate::playbook::render::Renderer;
@@ -18,8 +16,7 @@ use crate::project::options::Globals;
 use crate::project::user_files;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::deprecations;
-use crate::workspace::deprecations::{playbook_upgrade, variable_uses, variable_warnings};
+use crate::workspace::deprecations::playbook_upgrade;
 
 /// Format the inventory.
 ///
@@ -51,7 +48,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, check: bool, upgrade: bool) -> Res
         inventory.as_ref().map(|inventory| upgraded_inventory(inventory, &old, file)).transpose()?;
     let text = upgraded.as_ref().unwrap_or(&old);
     let new = format_inventory(text);
-    let values = |text: &str| toml::from_str::<toml::Table>(text.trim_start_matches('\u{feff}')).ok();
+    let values = |text: &str| toml::from_str::<toml::Table>(text).ok();
     if values(text).is_none() {
         let failure = Failure::new(Reason::Configuration, format!("{} is not valid TOML", file.display()));
         return Err(failure.hint(format!("run `{HACLUSTER} validate` to find the invalid value")));
@@ -61,7 +58,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, check: bool, upgrade: bool) -> Res
     }
     let mut exit = Exit::Clean;
     if let Some(inventory) = &inventory {
-        for (path, text) in upgraded_overrides(ui, globals, inventory.aliases())? {
+        for (path, text) in upgraded_overrides(globals, inventory.aliases())? {
             exit = exit.max(write_upgraded(ui, Path::new(&path), &text, check)?);
         }
     }
@@ -108,20 +105,12 @@ fn upgraded_inventory(inventory: &Inventory, text: &str, file: &Path) -> Result<
         return Err(Failure::new(Reason::Usage, message).hint("edit that line, then run the command again"));
     }
     let text = replay(text, inventory.rewrites()).ok_or_else(changed)?;
-    // Validation can fail here, because a disabled table may hold a value that only hacluster's first release
-    // accepted.
-    let upgraded = inventory.edited(&text).map_err(|problems| {
-        Failure::from(problems).hint("nothing was written; correct these values, then run the command again")
-    })?;
+    let upgraded = inventory.edited(&text)?;
     if *upgraded == **inventory { Ok(text) } else { Err(changed()) }
 }
 
 /// Returns the path and new text of each user playbook or template that the upgrade changes.
-fn upgraded_overrides(
-    ui: &Ui,
-    globals: &Globals,
-    aliases: &Aliases,
-) -> Result<Vec<(String, String)>, Failure> {
+fn upgraded_overrides(globals: &Globals, aliases: &Aliases) -> Result<Vec<(String, String)>, Failure> {
     let (playbooks, ..) = user_files::read_playbooks(globals)?;
     let templates = user_files::resolve_dir(globals.templates.as_deref(), &globals.file, "templates")?;
     let renderer = Renderer::new(templates.as_deref(), None);
@@ -136,13 +125,8 @@ fn upgraded_overrides(
         let old = read(Path::new(&name))?;
         let mut new =
             replay(&old, &upgrade.rewrites).ok_or_else(|| failure(Path::new(&name), "is not valid TOML"))?;
-        for found in variable_uses(&new, aliases).into_iter().rev() {
-            new.replace_range(found.span, found.new.as_ref().unwrap_or(&found.old));
-        }
-        // Some deprecated variables have no direct replacement, so the user must edit them by hand.
-        let source: Arc<Source> = Source::new(name.as_str(), new.as_str());
-        for warning in variable_warnings(&source, aliases) {
-            deprecations::print(ui, &warning.to_string());
+        for found in aliases.variable_uses(&new).into_iter().rev() {
+            new.replace_range(found.span, &found.new);
         }
         if new != old {
             changed.push((name, new));

@@ -7,12 +7,12 @@ use crate::exec::{Operation, OperationOutcome, PastRun, Provenance, operations};
 use crate::plan::ledger::flatten;
 use crate::project::options::Globals;
 use crate::project::state_dir::{inventory_state_dir, recorded_runs};
+use crate::project::user_files;
 use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::flatten::changed_values;
-use crate::workspace::tolerant_load;
 
 /// List this machine's past runs with their changes and failures.
 #[derive(Debug, Args)]
@@ -23,7 +23,7 @@ const MAX_LISTED: usize = 2;
 const HEADINGS: [&str; 7] = ["RUN", "DURATION", "CHANGED", "FAILED", "USER", "COMMIT", "COMMAND"];
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
-    let inventory = tolerant_load::inventory(ui, globals)?;
+    let inventory = user_files::inventory(globals)?;
     let (state, name) = (inventory_state_dir(&globals.file), &inventory.cluster.name);
     let (past, operations) = (recorded_runs(&globals.file, name)?, operations(&state, name));
     let mut rows: Vec<Vec<String>> = operations.iter().map(operation_row).collect();

@@ -60,9 +60,8 @@ use std::ffi::OsString;
 use crate::base::printed_command::Invocation;
 use crate::base::printed_command::complete_commands;
 use crate::base::problem::Problem;
-use crate::cmd::cli::{Cli, Command, is_json_requested, upgrade_arguments};
+use crate::cmd::cli::{Cli, Command, add_second_dashes, is_json_requested};
 use crate::cmd::node::args::NodeCommand;
-use crate::inventory::alias::Aliases;
 use crate::project::options::Globals;
 use crate::report::debug_log;
 use crate::report::error::{Exit, Failure, Reason};
@@ -75,7 +74,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         return exit;
     }
     console::sources::detach_if_child();
-    let deprecated = upgrade_arguments(&mut arguments, Aliases::built_in());
+    add_second_dashes(&mut arguments);
     let cli = match Cli::read(arguments.iter().cloned()) {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() && is_json_requested(&arguments) => {
@@ -94,9 +93,6 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     }
     select_inventory(&cli.globals);
     let ui = Ui::new(ui_options(&cli.globals));
-    for message in &deprecated {
-        crate::workspace::deprecations::print_for_argument(&ui, message);
-    }
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for warning in cli::environment::warnings(variables) {
         ui.note(&warning);

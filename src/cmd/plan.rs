@@ -43,9 +43,6 @@ pub(crate) struct PlanArgs {
     /// Do not show file diffs.
     #[arg(long)]
     pub(crate) no_diff: bool,
-    /// Has no effect. Accepted for compatibility with earlier releases.
-    #[arg(long, hide = true)]
-    pub(crate) full: bool,
     /// Also write the plan to this HTML file, readable only by you.
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,

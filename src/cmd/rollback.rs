@@ -1,5 +1,7 @@
 //! `rollback`: restores the inventory of an earlier run and applies it.
 
+use std::path::{Path, PathBuf};
+
 use clap::Args;
 
 use super::{apply, consent, node};
@@ -41,27 +43,45 @@ pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> R
     if !target.failed.is_empty() || target.seconds.is_none() {
         ui.note(&format!("That run did not complete. To choose another run, see `{HACLUSTER} history`."));
     }
-    if target.text != *current {
-        let file_name = file.display();
-        ui.print(&format!("{file_name} changes as follows:\n\n{}\n", unified(current, &target.text)))?;
-        if !yes {
-            consent::confirm_yes(ui, &format!("Overwrite {file_name}?"))?;
-        }
-        let saved = file.with_extension("toml.old");
-        replace_file(&saved, current).map_err(|error| {
-            Failure::new(Reason::Internal, format!("cannot write {}: {error}", saved.display()))
-        })?;
-        node::write_inventory(&inventory, file, &target.text, "after the rollback")?;
-        ui.print_success(&format!(
-            "Restored {file_name}. Its previous content is in {}.\n\n",
-            saved.display()
-        ))?;
+    let options =
+        ApplyArgs { auto_approve: yes, ..ApplyArgs::for_command(format!("rollback {}", target.run)) };
+    if target.text == *current {
+        return apply::run(ui, globals, &options);
     }
-    apply::run(
-        ui,
-        globals,
-        &ApplyArgs { auto_approve: yes, ..ApplyArgs::for_command(format!("rollback {}", target.run)) },
-    )
+    overwrite_inventory(ui, &inventory, file, &target.text, yes)?;
+    apply::run(ui, globals, &options).or_else(|failure| {
+        replace_file(file, &std::fs::read_to_string(backup_path(file))?)?;
+        Err(failure.hint(format!("{} has its previous content again", file.display())))
+    })
+}
+
+fn backup_path(file: &Path) -> PathBuf {
+    file.with_extension("toml.old")
+}
+
+fn overwrite_inventory(
+    ui: &Ui,
+    inventory: &Inventory,
+    file: &Path,
+    text: &str,
+    is_approved: bool,
+) -> Result<(), Failure> {
+    inventory.edited(text).map_err(|problems| {
+        Failure::from(problems).hint("that inventory is no longer valid; restore it from git, and follow the upgrade steps in the changelog")
+    })?;
+    let (file_name, saved) = (file.display(), backup_path(file));
+    ui.print(&format!("{file_name} changes as follows:\n\n{}\n", unified(&inventory.source().text, text)))?;
+    if !is_approved {
+        consent::confirm_yes(ui, &format!("Overwrite {file_name}?"))?;
+    }
+    std::fs::copy(file, &saved).map_err(|error| {
+        Failure::new(Reason::Internal, format!("cannot write {}: {error}", saved.display()))
+    })?;
+    node::write_inventory(inventory, file, text, "after the rollback")?;
+    Ok(ui.print_success(&format!(
+        "Restored {file_name}. Its previous content is in {}.\n\n",
+        saved.display()
+    ))?)
 }
 
 /// Fails if the inventory has a base file, because restoring that file would change other environments too.

@@ -14,14 +14,17 @@ pub enum Outcome {
     Changed,
     Unchanged,
     Failed {
+        #[serde(rename = "message")]
         why: String,
     },
     /// The step was skipped because a dependency failed or could not be run.
     Skipped {
+        #[serde(rename = "message")]
         because: String,
     },
     /// The step was not selected, or its host is unreachable.
     Deferred {
+        #[serde(rename = "message")]
         because: String,
     },
 }
@@ -39,7 +42,9 @@ pub enum Event {
     },
     Unreachable {
         host: String,
+        #[serde(rename = "cause")]
         kind: UnreachableKind,
+        #[serde(rename = "message")]
         why: String,
     },
     Probed {
@@ -72,6 +77,7 @@ pub enum Event {
     /// A host's current step reported its progress, such as `patroni, 12 of 125`.
     Progress {
         host: String,
+        #[serde(rename = "subject")]
         what: String,
     },
     StepEnded {
@@ -79,25 +85,30 @@ pub enum Event {
         id: String,
         outcome: Outcome,
         /// The action that the step performed, if it changed anything.
+        #[serde(rename = "action")]
         deed: Option<StepAction>,
         millis: u64,
     },
     /// The run is waiting for `what`, such as a host or a group, whose current state is `seen`.
     Waiting {
+        #[serde(rename = "subject")]
         what: String,
+        #[serde(rename = "state")]
         seen: String,
         /// The category of the refusal, if the run is waiting because a group cannot tolerate the
         /// loss of a member.
-        #[serde(skip_serializing_if = "Option::is_none")]
+        #[serde(rename = "cause", skip_serializing_if = "Option::is_none")]
         reason: Option<RefusalReason>,
     },
     /// A gate or health check has passed.
     Healthy {
+        #[serde(rename = "subject")]
         what: String,
         millis: u64,
     },
     /// Another process has released the lock that a step was waiting for.
     Free {
+        #[serde(rename = "subject")]
         what: String,
         millis: u64,
     },

@@ -144,7 +144,7 @@ pub(crate) fn build_status(workspace: &Workspace, observed: &ObservedState) -> C
         members: workspace.hosts.iter().filter(was_probed).map(member).collect(),
         services: services::services(workspace, observed),
         debts: pending_restarts.chain(restarts_after_updates(&workspace.resources, observed)).collect(),
-        troubles: view.services.split_brain_messages(),
+        problems: view.services.split_brain_messages(),
         unreachable: unreachable_hosts.iter().map(|(host, away)| (host.clone(), away.why.clone())).collect(),
         absence: unreachable_hosts.iter().map(|(host, away)| (host.clone(), away.kind)).collect(),
         ..ClusterStatus::default()
@@ -153,14 +153,14 @@ pub(crate) fn build_status(workspace: &Workspace, observed: &ObservedState) -> C
     let (inventory, hosts, facts) = (&workspace.inventory, &workspace.hosts, &observed.facts);
     let cluster = StatusContext { inventory, hosts, routers: &routers, view, facts };
     // Causes come before the problems that follow from them.
-    status.troubles.extend(facts.iter().flat_map(|(host, facts)| missing_mounts(workspace, host, facts)));
+    status.problems.extend(facts.iter().flat_map(|(host, facts)| missing_mounts(workspace, host, facts)));
     status.add(certificates::section(&workspace.resources, observed));
     for section in SECTIONS {
         status.add(section(&cluster));
     }
     status.add(new_client::section(&cluster));
     status.add(takeover::section(&cluster));
-    status.troubles.extend(units::problems(&workspace.resources, observed, &status.services));
+    status.problems.extend(units::problems(&workspace.resources, observed, &status.services));
     status.add(stores::section(&workspace.stores, facts, view.now));
     add_node_findings(&mut status, view, facts);
     status
@@ -180,8 +180,8 @@ fn add_node_findings(status: &mut ClusterStatus, view: &View, facts: &BTreeMap<S
             found.add(*health, format!("{unit} on {host} {state}{}", cause.unwrap_or_default()));
         }
     }
-    status.troubles.extend(found.problems);
-    status.troubles.extend(nearly_full_warnings(facts));
+    status.problems.extend(found.problems);
+    status.problems.extend(nearly_full_warnings(facts));
     status.unknown.extend(found.unknown);
     let slow = view.services.timed_out_members().into_iter();
     status

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use serde_json::{Map, Value as Json};
 
-use super::declaration::{Declaration, Names, declaration, inherited_aliases, read_aliases, rename_settings};
+use super::declaration::{Declaration, Names, declaration, read_aliases};
 use super::key::Key;
 use super::namesake::{self, BuiltInKind, Namesake};
 use super::port_map::{AllowedClients, PortRule};
@@ -42,9 +42,9 @@ impl Catalog {
         let names = Names { tables: TABLES, roles: role::RESERVED.into() };
         let namesakes = Self::find_namesakes(playbooks);
         let (mut components, mut hidden, mut problems) = (Vec::new(), Vec::new(), Vec::new());
-        let mut aliases = Aliases::built_in().clone();
+        let mut aliases = Aliases::default();
         for source in playbooks.values() {
-            let (mut declared, errors) = declaration(source, &names);
+            let (declared, errors) = declaration(source, &names);
             problems.extend(errors);
             if source.is_built_in && declared.as_ref().is_some_and(|one| is_taken(&namesakes, one.name)) {
                 hidden.extend(declared);
@@ -52,11 +52,6 @@ impl Catalog {
             }
             let may_be_copy =
                 !source.is_built_in && !namesakes.iter().any(|one| Arc::ptr_eq(&one.source, source));
-            if let Some(copy) = declared.as_mut().filter(|_| may_be_copy) {
-                let built_in = Self::built_in().aliases();
-                rename_settings(copy, built_in);
-                aliases.extend(inherited_aliases(copy, built_in).into_iter().collect());
-            }
             match read_aliases(source, declared.as_ref()) {
                 Ok(declared) => aliases.extend(declared),
                 Err(problem) => problems.push(problem),
@@ -90,7 +85,7 @@ impl Catalog {
         &self.schema
     }
 
-    /// Returns the aliases of the program and of all playbooks.
+    /// Returns the aliases of all playbooks.
     pub fn aliases(&self) -> &Aliases {
         &self.aliases
     }
@@ -185,7 +180,6 @@ fn schema(components: &[Declaration]) -> Schema {
         doc: component.title,
         required: false,
         accepts: |_| false,
-        repair: |_| None,
     };
     let root: Vec<Key> = BuiltIn::KEYS.iter().copied().chain(components.iter().map(table)).collect();
     let root: (&str, &'static [Key]) = ("", root.leak());

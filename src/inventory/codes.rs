@@ -14,7 +14,6 @@ const CODES: &[(&str, &str)] = &[
         "HAC-E006",
         "The file has no tables. An inventory needs at least [cluster], [network] and one [[node]].",
     ),
-    ("HAC-W007", "The file starts with a byte order mark, which is ignored."),
     ("HAC-E010", "A key or table is unknown. Unknown names are rejected so that typos do not go unnoticed."),
     ("HAC-W010", "`cluster.ha = false` has no effect because several nodes have etcd votes."),
     ("HAC-E012", "A value has the wrong type or is out of range."),
@@ -294,27 +293,16 @@ const CODES: &[(&str, &str)] = &[
     ),
     ("HAC-W139", "`snapshot_retention_days` in [truenas] has no effect without `runs_on`."),
     ("HAC-W137", "The SFTP repository on TrueNAS is not on a pool, whose paths start with /mnt."),
-    (
-        "HAC-E120",
-        "[truenas] may describe TrueNAS SCALE itself, which hacluster must not manage as a Debian host.",
-    ),
     ("HAC-W120", "An inventory key or value has a new name. The old name still works."),
-    ("HAC-W121", "An inventory key was removed. hacluster translates it to the current settings."),
-    ("HAC-W122", "An inventory key of an earlier release has no effect and is ignored."),
-    (
-        "HAC-W123",
-        "`truenas.platform = \"scale\"` is read as `enabled = false`: the NAS is not managed and has no votes.",
-    ),
-    (
-        "HAC-W124",
-        "The file has `truenas.platform`, a key of an earlier release that ignored some tables. Those tables are not installed unless they set `enabled = true`.",
-    ),
-    ("HAC-W125", "A playbook uses a deprecated key, kind, value or step name. The old name still works."),
+    ("HAC-W125", "A playbook uses the deprecated name of a step. The old name still works."),
     ("HAC-W126", "A template or playbook uses a deprecated variable. The old name still works."),
-    ("HAC-W127", "The command line uses a deprecated flag, command or selector. The old name still works."),
+    (
+        "HAC-W127",
+        "The command line uses the deprecated name of a key, step or resource. The old name still works.",
+    ),
     (
         "HAC-W128",
-        "A file of a Compose project, or a setting that an earlier release ignored, has an error. Commands that operate the cluster skip it; `plan` and `apply` refuse it.",
+        "A file of a Compose project has an error. Commands that operate the cluster skip it; `plan` and `apply` refuse it.",
     ),
     ("HAC-E080", "A template cannot be rendered, or its output is not valid JSON although JSON is required."),
     (
@@ -350,7 +338,6 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W098", "A custom playbook warns about a setting and does not give the warning a `code`."),
     ("HAC-E096", "The service that reads a file would reject or ignore its new content."),
     ("HAC-E150", "A patch names a playbook or step that does not exist, or changes the same step twice."),
-    ("HAC-W151", "A built-in playbook or template has changed since your copy of it was made."),
     (
         "HAC-E152",
         "A rendered file refers to a file that the built-in playbook installs, and your copy or patch does not.",
@@ -369,7 +356,7 @@ const CODES: &[(&str, &str)] = &[
         "HAC-W433",
         "A default version has no built-in checksum, and no cluster.lock exists yet. `plan` needs it.",
     ),
-    ("HAC-E151", "Your copy of a built-in template would ignore a key that protects something."),
+    ("HAC-E151", "Your copy of a built-in playbook or template is not based on its current version."),
     ("HAC-W154", "A template that no step uses has a syntax error."),
     (
         "HAC-E155",

@@ -17,19 +17,13 @@ use crate::base::span::{Source, line_indices};
 use crate::inventory::product::app::read_app_files;
 use crate::inventory::product::dr::{is_region_file, region_files};
 
+use super::alias::{Upgrade, upgrade_inventory};
 use super::catalog::Catalog;
 use super::file::Inventory;
 use super::host_hint::{suggest_host_name, use_free_addresses};
-use super::legacy::Legacy;
 use super::reader::Reader;
-use super::syntax::{encoding, line_end};
 use super::tables::Tables;
 use super::{base_file, follow_on, literal_secrets, rule_fix, syntax};
-
-const INVENTORY: encoding::ExpectedFile = encoding::ExpectedFile {
-    what: "an inventory",
-    start: "start with a [cluster] line, followed by name = \"home\"",
-};
 
 /// Maximum number of nodes in an inventory.
 const MAX_NODES: usize = 1000;
@@ -50,13 +44,8 @@ enum Purpose {
 }
 
 /// Returns the inventory and all problems found. The inventory is `None` if the file cannot be parsed at all.
-pub(super) fn read(
-    name: &str,
-    bytes: &[u8],
-    catalog: &'static Catalog,
-    skipped: &[&str],
-) -> (Option<Inventory>, Vec<Problem>) {
-    read_for(Purpose::Own, name, bytes, catalog, skipped)
+pub(super) fn read(name: &str, bytes: &[u8], catalog: &'static Catalog) -> (Option<Inventory>, Vec<Problem>) {
+    read_for(Purpose::Own, name, bytes, catalog)
 }
 
 /// Reads the other regions that the inventory `name` lists.
@@ -66,7 +55,7 @@ fn read_other_regions(name: &str, tables: &Tables) -> Vec<(String, Result<Tables
         let path = own.with_file_name(file);
         let bytes = plain_file::read_prefix(&path, MAX_FILE_BYTES).map_err(|error| error.to_string())?;
         let (inventory, problems) =
-            read_for(Purpose::OtherRegion, &path.to_string_lossy(), &bytes, tables.catalog, &[]);
+            read_for(Purpose::OtherRegion, &path.to_string_lossy(), &bytes, tables.catalog);
         let error = problems.iter().find(|problem| problem.severity == Severity::Error);
         let describe =
             || error.map(|error| format!("{}: {}", error.location(), error.message)).unwrap_or_default();
@@ -81,31 +70,20 @@ fn read_for(
     name: &str,
     bytes: &[u8],
     catalog: &'static Catalog,
-    skipped: &[&str],
 ) -> (Option<Inventory>, Vec<Problem>) {
-    let (own, mut early) = match redacted_source(name, bytes, catalog) {
-        Ok(read) => read,
-        Err(problem) => return (None, vec![problem]),
-    };
-    let padded_base;
-    let (mut document, syntax) = parse(&own, catalog);
-    if let Some(problem) = fatal_problem(&own, &document, syntax.problems.is_empty()) {
-        early.push(problem);
-        return (None, early);
-    }
+    let (mut early, padded_base) = (Vec::new(), OnceLock::new());
+    let Some(own) = redacted_source(name, bytes, catalog, &mut early) else { return (None, early) };
+    let Some(mut document) = parse(&own, &mut early) else { return (None, early) };
     let mut source = Arc::clone(&own);
     if let Some(extends) = base_file::extends(document.get_ref()) {
-        let Some(base) = read_base(&own, &extends, catalog, &mut early) else {
-            early.extend(syntax.problems);
-            return (None, early);
-        };
+        let Some(base) = read_base(&own, &extends, catalog, &mut early) else { return (None, early) };
         source = Source::joined(&own, &base);
-        padded_base = base_file::padded_text(&source, &base);
-        base_file::inherit(document.get_mut(), DeTable::parse_recoverable(&padded_base).0.into_inner());
+        let padded = padded_base.get_or_init(|| base_file::padded_text(&source, &base));
+        base_file::inherit(document.get_mut(), DeTable::parse_recoverable(padded).0.into_inner());
     }
-    let mut legacy = Legacy::translate(document.get_mut(), &source, catalog, skipped);
-    early.append(&mut legacy.upgrade.errors);
-    let (inventory, problems) = model(purpose, &source, &document, catalog, legacy, early, syntax);
+    let mut upgrade = upgrade_inventory(document.get_mut(), &source, catalog);
+    early.append(&mut upgrade.errors);
+    let (inventory, problems) = model(purpose, &source, &document, catalog, upgrade, early);
     (inventory, problems.iter().map(Problem::resolved).collect())
 }
 
@@ -117,53 +95,47 @@ fn read_base(
     catalog: &Catalog,
     problems: &mut Vec<Problem>,
 ) -> Option<Arc<Source>> {
-    let read =
-        base_file::read(overlay, extends).and_then(|(name, bytes)| redacted_source(&name, &bytes, catalog));
-    let (base, mut found) = read.map_err(|problem| problems.push(problem)).ok()?;
-    let (document, syntax) = parse(&base, catalog);
-    found.extend(fatal_problem(&base, &document, syntax.problems.is_empty()));
-    found.extend(base_file::nesting_problem(&base, document.get_ref()));
-    found.extend(syntax.problems);
-    let is_valid = found.iter().all(|problem| problem.severity == Severity::Warning);
-    problems.append(&mut found);
-    is_valid.then(|| Arc::clone(&base))
+    let count = problems.len();
+    let (name, bytes) = base_file::read(overlay, extends).map_err(|problem| problems.push(problem)).ok()?;
+    let base = redacted_source(&name, &bytes, catalog, problems)?;
+    let document = parse(&base, problems)?;
+    problems.extend(base_file::nesting_problem(&base, document.get_ref()));
+    (problems.len() == count).then(|| Arc::clone(&base))
 }
 
-/// Decodes a file and redacts its literal secrets. Also returns the problems that do not prevent parsing.
+/// Decodes a file and redacts its literal secrets, each of which adds a problem.
 fn redacted_source(
     name: &str,
     bytes: &[u8],
     catalog: &Catalog,
-) -> Result<(Arc<Source>, Vec<Problem>), Problem> {
-    let text = decode(name, bytes)?;
-    let repaired = line_end::replace_bare_cr(text);
-    let (text, found) = literal_secrets::redact(repaired.as_ref().map_or(text, |(text, _)| text));
+    problems: &mut Vec<Problem>,
+) -> Option<Arc<Source>> {
+    let text = decode(name, bytes).map_err(|problem| problems.push(problem)).ok()?;
+    let (text, found) = literal_secrets::redact(text);
     let source = Source::new(name, text);
-    let mut early: Vec<Problem> =
-        repaired.map(|(_, at)| line_end::problem(&source, at)).into_iter().collect();
+    if let Some(problem) = check_line_lengths(&source) {
+        problems.push(problem);
+        return None;
+    }
     for secret in found.into_iter().take(MAX_PROBLEMS) {
         let message = format!("`{}` contains a literal secret", secret.key);
-        early.push(
+        problems.push(
             Problem::error(&source, "HAC-E060", secret.span.clone(), message)
                 .help(secret.help(catalog.schema())),
         );
     }
-    if source.text.starts_with('\u{feff}') {
-        let message = "the file starts with a byte order mark, which TOML does not need";
-        let problem = Problem::error(&source, "HAC-W007", 0..3, message).warning();
-        early.push(problem.help("save the file as UTF-8 without BOM"));
-    }
-    match encoding::language(&source, INVENTORY).or_else(|| check_line_lengths(&source)) {
-        Some(problem) => Err(problem),
-        None => Ok((source, early)),
-    }
+    Some(source)
 }
 
-fn parse<'s>(source: &'s Arc<Source>, catalog: &Catalog) -> (Spanned<DeTable<'s>>, syntax::SyntaxReport) {
-    let (document, errors) = DeTable::parse_recoverable(&source.text);
-    let lists: Vec<&str> = catalog.schema().lists().collect();
-    let syntax = syntax::diagnose(source, document.get_ref(), &errors, &lists);
-    (document, syntax)
+fn parse<'s>(source: &'s Arc<Source>, problems: &mut Vec<Problem>) -> Option<Spanned<DeTable<'s>>> {
+    let parsed = syntax::document(source).and_then(|document| match fatal_problem(source, &document) {
+        Some(problem) => Err(problem),
+        None => Ok(document),
+    });
+    // The redaction of an unquoted secret can be the cause of a syntax error.
+    let secrets = literal_secret_lines(source, problems);
+    let is_new = |problem: &Problem| !secrets.contains(&line(source, start(problem)));
+    parsed.map_err(|problem| problems.extend(Some(problem).filter(is_new))).ok()
 }
 
 fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
@@ -172,12 +144,12 @@ fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
         return Err(Problem::error(&source, "HAC-E005", 0..0, "the file exceeds the size limit of 1 MiB")
             .help("check that this is the right file; an inventory of 1000 nodes is about 100 KiB"));
     }
-    encoding::decode(name, bytes)
+    syntax::decode(name, bytes)
 }
 
 /// Returns an error if the document is empty or exceeds a size limit, in which case reading stops.
-fn fatal_problem(source: &Arc<Source>, document: &Spanned<DeTable<'_>>, valid: bool) -> Option<Problem> {
-    if document.get_ref().is_empty() && valid {
+fn fatal_problem(source: &Arc<Source>, document: &Spanned<DeTable<'_>>) -> Option<Problem> {
+    if document.get_ref().is_empty() {
         let message = format!(
             "{} is empty; an inventory needs [cluster], [network] and one [[node]] per machine",
             source.name
@@ -235,9 +207,8 @@ fn model(
     source: &Arc<Source>,
     document: &Spanned<DeTable<'_>>,
     catalog: &'static Catalog,
-    legacy: Legacy,
+    upgrade: Upgrade,
     mut problems: Vec<Problem>,
-    syntax: syntax::SyntaxReport,
 ) -> (Option<Inventory>, Vec<Problem>) {
     let mut reader = Reader::new(source, catalog.schema());
     let mut tables = Tables::read(document, catalog, &mut reader);
@@ -250,30 +221,22 @@ fn model(
         spans: reader.spans,
         source: Arc::clone(source),
         warnings: Vec::new(),
-        legacy,
+        upgrade,
         hosts: OnceLock::new(),
     };
 
     let secrets: Vec<usize> = literal_secret_lines(source, &problems);
     let reported = reader.problems.iter().chain(&problems).map(|problem| problem.location().span);
     let invalid_spans: Vec<Range<usize>> = reported.chain(reader.incomplete).collect();
-    let visible =
-        |problem: &Problem| !syntax.hides(start(problem)) && !secrets.contains(&line(source, start(problem)));
-    let syntax_ok = syntax.problems.is_empty();
-    let typed = reader.problems.into_iter().filter(|p| visible(p) && (syntax_ok || p.code != "HAC-E014"));
-    let skips_rules = syntax.structure || reader.misnamed || purpose == Purpose::OtherRegion;
-    let checked = if skips_rules { Vec::new() } else { RULES(&read) };
+    let visible = |problem: &Problem| !secrets.contains(&line(source, start(problem)));
+    let typed = reader.problems.into_iter().filter(visible);
+    let skips_rules = reader.misnamed || purpose == Purpose::OtherRegion;
+    let mut checked = if skips_rules { Vec::new() } else { RULES(&read) };
     // Drop validation errors about values that already have an error.
-    let checked = checked.into_iter().filter(|problem| {
-        visible(problem)
-            && !problem
-                .labels
-                .iter()
-                .any(|(span, _)| invalid_spans.contains(span) || syntax.hides(span.start))
+    checked.retain(|problem| {
+        visible(problem) && !problem.labels.iter().any(|(span, _)| invalid_spans.contains(span))
     });
-    let checked = checked.filter(|problem| !read.legacy.suppresses(problem)).collect();
-    problems.extend(typed.filter(|p| !read.legacy.suppresses(p)).map(|p| suggest_host_name(p, &read)));
-    problems.extend(syntax.problems.into_iter().filter(|p| !secrets.contains(&line(source, start(p)))));
+    problems.extend(typed.map(|problem| suggest_host_name(problem, &read)));
     use_free_addresses(&mut problems, &read);
     problems.extend(rule_problems(purpose, checked, &problems, &read));
     (Some(read), problems)
@@ -289,8 +252,7 @@ fn rule_problems(
     if purpose != Purpose::Own {
         return found;
     }
-    let check =
-        |text: &str| read_for(Purpose::Repaired, &read.source.name, text.as_bytes(), read.catalog, &[]).1;
+    let check = |text: &str| read_for(Purpose::Repaired, &read.source.name, text.as_bytes(), read.catalog).1;
     follow_on::independent(found, earlier, read, check)
         .into_iter()
         .map(|p| rule_fix::with_fix(p, read))
@@ -298,7 +260,8 @@ fn rule_problems(
 }
 
 fn literal_secret_lines(source: &Source, problems: &[Problem]) -> Vec<usize> {
-    let secrets = problems.iter().filter(|problem| problem.code == "HAC-E060");
+    let secrets =
+        problems.iter().filter(|problem| problem.code == "HAC-E060" && problem.source.name == source.name);
     secrets.map(|problem| line(source, start(problem))).collect()
 }
 

@@ -70,21 +70,6 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         .or_else(|| [typical, "true", "10"].map(str::to_owned).into_iter().find(is_accepted))
 }
 
-/// Looks up key `name` in the table whose header precedes byte offset `line`. Works on files that do not
-/// parse.
-pub(super) fn key_at(
-    schema: &Schema,
-    text: &str,
-    line: usize,
-    name: &str,
-) -> Option<(&'static str, &'static Key)> {
-    let mut before = text.get(..line)?.lines().rev().map(str::trim);
-    let header = before.find(|line| line.starts_with('[')).unwrap_or_default();
-    let header = header.split('#').next().unwrap_or_default().trim().trim_matches(['[', ']', ' ']);
-    let (table, keys) = schema.tables().find(|(table, _)| *table == header)?;
-    keys.iter().find(|key| key.name == name).map(|key| (table, key))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,14 +91,5 @@ mod tests {
             .map(|(table, key)| format!("{table}.{}", key.name))
             .collect();
         assert_eq!(missing, Vec::<String>::new());
-    }
-
-    #[test]
-    fn key_is_looked_up_under_the_preceding_header() {
-        let text = "[cluster]\nname = 1\n[[node]] # first\nname = 2\n";
-        let at =
-            |line: &str, name| key_at(schema(), text, text.find(line).unwrap(), name).map(|(table, _)| table);
-        assert_eq!([at("name = 1", "name"), at("name = 2", "name")], [Some("cluster"), Some("node")]);
-        assert_eq!([at("name = 2", "nme"), at("[cluster]", "name")], [None, None]);
     }
 }

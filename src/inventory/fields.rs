@@ -1,24 +1,16 @@
 //! Reads the keys of one table, and reports missing and unknown keys.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use toml::Spanned;
-use toml::de::{DeString, DeTable, DeValue};
+use toml::de::{DeTable, DeValue};
 
-use super::foreign::toml_value::to_json;
-use super::foreign::translation::Translation;
-use super::foreign::translator::Translator;
 use super::key::{Key, join_path, without_indices};
 use super::reader::{Node, Reader};
 use super::value::Value;
 use super::{example, suggest};
 use crate::base::fix::Fix;
-use crate::base::problem::{MAX_PROBLEMS, Problem};
-use crate::base::span::line_of;
-
-/// A key of a table and its value.
-type Entry<'a, 't> = (&'a Spanned<DeString<'t>>, Node<'a, 't>);
+use crate::base::problem::Problem;
 
 /// The keys of one table that is being read.
 pub(crate) struct Fields<'a, 't> {
@@ -27,8 +19,6 @@ pub(crate) struct Fields<'a, 't> {
     path: String,
     keys: &'static [Key],
     reader: &'a mut Reader,
-    /// The keys that the hints for this table add, which are neither missing nor proposed again.
-    proposed: Vec<String>,
 }
 
 impl<'a, 't> Fields<'a, 't> {
@@ -39,7 +29,7 @@ impl<'a, 't> Fields<'a, 't> {
         keys: &'static [Key],
         reader: &'a mut Reader,
     ) -> Self {
-        Self { table, header, path: path.to_owned(), keys, reader, proposed: Vec::new() }
+        Self { table, header, path: path.to_owned(), keys, reader }
     }
 
     pub(crate) fn get<T: Value>(&mut self, key: &str, default: T) -> T {
@@ -59,68 +49,6 @@ impl<'a, 't> Fields<'a, 't> {
         let value = self.table.get(key)?;
         self.reader.record_span(&path, value.span());
         read(value, &path, self.reader)
-    }
-
-    /// Returns the translator for the key `replaced` of this table, whose path without indices is `table`.
-    fn translator<'s>(&'s self, table: &'s str, replaced: &str) -> Translator<'s> {
-        let mut written: Vec<(&str, &str)> = self.proposed.iter().map(|key| (key.as_str(), "")).collect();
-        for key in self.keys.iter().filter(|key| key.name != replaced) {
-            written.extend(self.table.get(key.name).map(|value| (key.name, self.reader.raw(value))));
-        }
-        Translator { schema: self.reader.schema, table, keys: self.keys, written }
-    }
-
-    /// Returns true for `key = value`, and false for a header or the first part of a dotted key.
-    fn is_line(&self, (key, value): Entry<'_, '_>) -> bool {
-        self.reader.source.text.get(key.span().end..value.span().start).is_some_and(|gap| gap.trim() == "=")
-    }
-
-    fn with_translation(&self, problem: Problem, entry: Entry<'_, '_>, translation: &Translation) -> Problem {
-        if !self.is_line(entry) {
-            return problem.help(translation.hint(Some(&bracketed(&self.path))));
-        }
-        let (text, span) = (&self.reader.source.text, entry.0.span().start..entry.1.span().end);
-        // A further line repeats the indentation, and the first parts of a dotted key.
-        let start = &text[line_of(text, span.start).start..span.start];
-        let is_inline = text.get(self.header.clone()).is_some_and(|raw| raw.starts_with('{'));
-        let line_end = if text.contains("\r\n") { "\r\n" } else { "\n" };
-        let separator = if is_inline { ", ".to_owned() } else { format!("{line_end}{start}") };
-        let fix = if translation.lines.is_empty() {
-            Fix::remove_line(text, &entry.1.span())
-        } else {
-            translation.replacement(&separator).map(|lines| Fix::suggested(span, lines))
-        };
-        problem.help(translation.hint(None)).fix(fix)
-    }
-
-    fn translate_key(&self, entry: Entry<'_, '_>) -> Option<Translation> {
-        let table = without_indices(&self.path);
-        let word: &str = entry.0.get_ref();
-        let intended = suggest::intended_key(&table, word, self.keys);
-        let is_renamed_table = !self.is_line(entry)
-            && (table.is_empty()
-                || self.keys.iter().any(|key| Some(key.name) == intended && key.is_collection()));
-        if is_renamed_table || suggest::is_removed(&table, word) {
-            return None;
-        }
-        let (translator, value) = (self.translator(&table, word), to_json(entry.1.get_ref()));
-        translator.unknown_key(word, &value).or_else(|| {
-            let has_no_hint = !table.is_empty() && self.hint(word, entry.1).is_none();
-            has_no_hint.then(|| translator.closest_key(word, &value))?
-        })
-    }
-
-    /// Returns the translation of each unknown key that has one.
-    fn translate_unknown(&mut self) -> BTreeMap<String, Translation> {
-        let (entries, keys, mut found) = (self.table, self.keys, BTreeMap::new());
-        let unknown = entries.iter().filter(|(key, _)| keys.iter().all(|known| known.name != key.get_ref()));
-        for entry in unknown.take(if self.reader.is_reporting() { MAX_PROBLEMS } else { 0 }) {
-            if let Some(translation) = self.translate_key(entry) {
-                self.proposed.extend(translation.lines.iter().map(|line| line.key.clone()));
-                found.insert(entry.0.get_ref().to_string(), translation);
-            }
-        }
-        found
     }
 
     fn report_missing(&mut self, known: &Key) {
@@ -150,23 +78,21 @@ impl<'a, 't> Fields<'a, 't> {
         if self.reader.is_full() {
             return;
         }
-        let (table, translations) = (without_indices(&self.path), self.translate_unknown());
-        let untranslated = self.unknown().filter(|key| !translations.contains_key(*key));
+        let table = without_indices(&self.path);
         let misspelt: Vec<&str> =
-            untranslated.filter_map(|key| suggest::intended_key(&table, key, self.keys)).collect();
+            self.unknown().filter_map(|key| suggest::intended_key(&table, key, self.keys)).collect();
         for known in self.keys {
             let absent = known.required && !self.table.contains_key(known.name);
             if absent {
                 self.reader.incomplete.push(self.header.clone());
             }
-            if absent && !misspelt.contains(&known.name) && self.proposed.iter().all(|key| key != known.name)
-            {
+            if absent && !misspelt.contains(&known.name) {
                 self.report_missing(known);
             }
         }
         let misnamed = self.path.is_empty() && !misspelt.is_empty();
         self.reader.misnamed |= misnamed;
-        self.report_unknown(&translations);
+        self.report_unknown();
     }
 
     fn unknown(&self) -> impl Iterator<Item = &str> {
@@ -220,7 +146,7 @@ impl<'a, 't> Fields<'a, 't> {
         let raw = self.reader.raw(value);
         let table = without_indices(&self.path);
         let near =
-            suggest::intended_key(&table, word, self.keys).filter(|_| !suggest::is_removed(&table, word))?;
+            suggest::intended_key(&table, word, self.keys).filter(|_| !suggest::has_advice(&table, word))?;
         let is_table = value.get_ref().is_table() || (raw.starts_with('[') && !is_list_literal(value, raw));
         if self.table.contains_key(near) && !raw.starts_with("[[") {
             return Fix::remove_line(&self.reader.source.text, &value.span());
@@ -230,7 +156,7 @@ impl<'a, 't> Fields<'a, 't> {
         (is_table || (key.accepts)(raw)).then(|| Fix { span, text: near.to_owned(), is_exact })
     }
 
-    fn report_unknown(&mut self, translations: &BTreeMap<String, Translation>) {
+    fn report_unknown(&mut self) {
         for (key, value) in self.table {
             if self.reader.is_full() {
                 return;
@@ -251,13 +177,8 @@ impl<'a, 't> Fields<'a, 't> {
                 (false, _) => format!("unknown key `{word}` in {}", bracketed(&self.path)),
             };
             let problem = Problem::error(&self.reader.source, "HAC-E010", key.span(), message);
-            let problem = if let Some(translation) = translations.get(name) {
-                self.with_translation(problem, (key, value), translation)
-            } else {
-                let hint =
-                    self.hint(name, value).unwrap_or_else(|| suggest::valid_keys(&self.path, self.keys));
-                problem.help(hint).fix(self.fix(name, key.span(), value))
-            };
+            let hint = self.hint(name, value).unwrap_or_else(|| suggest::valid_keys(&self.path, self.keys));
+            let problem = problem.help(hint).fix(self.fix(name, key.span(), value));
             self.reader.problems.push(problem);
         }
     }

@@ -5,11 +5,10 @@ use std::sync::{Arc, OnceLock};
 
 use crate::base::problem::{Problem, Severity};
 use crate::base::span::{Source, SourceLocation};
-use crate::inventory::alias::{Aliases, Rewrite};
+use crate::inventory::alias::{Aliases, Rewrite, Upgrade};
 
 use super::failure_domain::{FailureDomain, group_by_domain};
 use super::host::{Host, hosts};
-use super::legacy::Legacy;
 use super::quorum::Votes;
 use super::reader::Spans;
 use super::tables::Tables;
@@ -24,7 +23,7 @@ pub struct Inventory {
     pub(super) spans: Spans,
     pub(super) source: Arc<Source>,
     pub(super) warnings: Vec<Problem>,
-    pub(super) legacy: Legacy,
+    pub(super) upgrade: Upgrade,
     /// The cached result of [`Inventory::hosts`], which most checks need.
     pub(super) hosts: OnceLock<Vec<Host>>,
 }
@@ -66,15 +65,15 @@ impl Inventory {
 
     /// Returns a warning for each deprecated name in the file.
     pub fn deprecations(&self) -> &[Problem] {
-        &self.legacy.upgrade.deprecations
+        &self.upgrade.deprecations
     }
 
     /// Returns the edits that replace the deprecated names in the file.
     pub fn rewrites(&self) -> &[Rewrite] {
-        &self.legacy.upgrade.rewrites
+        &self.upgrade.rewrites
     }
 
-    /// Returns the aliases that are built into hacluster and those that playbooks declare.
+    /// Returns the aliases that playbooks declare.
     pub fn aliases(&self) -> &'static Aliases {
         self.tables.catalog.aliases()
     }
@@ -111,8 +110,6 @@ impl Inventory {
     pub fn context(&self) -> serde_json::Value {
         let mut context = context::context(&self.tables, &self.hosts());
         self.aliases().add_deprecated_variables(&mut context);
-        self.legacy.add_removed_variables(&mut context);
-        super::legacy::keep_former_preset_name(&mut context);
         context
     }
 

@@ -1,10 +1,5 @@
 //! The schema entry of an inventory key.
 
-use super::value::invalid::Confidence;
-
-/// Corrects a value in TOML syntax, or returns `None` if that is not possible.
-pub(crate) type Repair = fn(&str) -> Option<(String, Confidence)>;
-
 /// The name, type and description of a key, for messages and documentation.
 #[derive(Debug, Clone, Copy)]
 pub struct Key {
@@ -15,17 +10,12 @@ pub struct Key {
     pub required: bool,
     /// Returns true if the key accepts a value given in TOML syntax.
     pub accepts: fn(&str) -> bool,
-    pub(crate) repair: Repair,
 }
 
 impl Key {
     /// Returns the first clause of the description.
     pub(super) fn summary(&self) -> &'static str {
         self.doc.split(';').next().unwrap_or(self.doc)
-    }
-
-    pub(super) fn is_collection(&self) -> bool {
-        ["a list", "a table"].contains(&self.expects)
     }
 }
 

@@ -29,7 +29,7 @@ type Statements = BTreeMap<usize, (Row, usize)>;
 ///
 /// Text that is not valid TOML is not formatted.
 pub fn format_inventory(text: &str) -> String {
-    let text = text.trim_start_matches('\u{feff}');
+    let text = crate::base::plain_file::without_bom(text);
     let Ok(document) = Document::parse(text) else { return text.to_owned() };
     let mut statements = Statements::new();
     collect_statements(text, document.as_item(), &mut statements);

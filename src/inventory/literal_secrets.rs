@@ -1,7 +1,6 @@
 //! Redacts secrets that are written directly in an inventory, and provides the hint for that mistake.
 
 use super::catalog::Catalog;
-use super::foreign::rules::{self, normalize};
 use super::schema::Schema;
 use super::suggest::intended_key;
 use crate::base::printed_command::HACLUSTER;
@@ -42,11 +41,6 @@ impl LiteralSecret {
                 "replace the line with {} = \"secret://name\"; store the value with `{HACLUSTER} secrets set name`",
                 key.name
             );
-        }
-        let known = rules::find(&self.table, &normalize(&self.key));
-        let removal = known.iter().find(|rule| rule.action == "remove");
-        if let Some(reason) = removal.and_then(|rule| rule.note) {
-            return format!("remove the secret and its key: {reason}");
         }
         format!("remove the secret; hacluster generates its own, which you manage with `{HACLUSTER} secrets`")
     }

@@ -13,18 +13,9 @@ use crate::base::problem::{Problem, Problems, Severity};
 /// Reads an inventory that may have errors. Returns the readable part, which holds the warnings, and all
 /// errors.
 pub fn examine(path: &Path, catalog: &'static Catalog) -> (Option<Inventory>, Vec<Problem>) {
-    examine_skipping(path, catalog, &[])
-}
-
-/// Like [`examine`], but with the tables and keys in `skipped` disabled.
-pub fn examine_skipping(
-    path: &Path,
-    catalog: &'static Catalog,
-    skipped: &[&str],
-) -> (Option<Inventory>, Vec<Problem>) {
     let name = path.display().to_string();
     match plain_file::read_prefix(path, MAX_FILE_BYTES) {
-        Ok(bytes) => split_warnings(document::read(&name, &bytes, catalog, skipped)),
+        Ok(bytes) => split_warnings(document::read(&name, &bytes, catalog)),
         Err(error) => {
             let problem = Problem::unread(name, &error)
                 .help(format!("create an inventory with `{HACLUSTER} init`, or select one with --file FILE"));
@@ -55,7 +46,7 @@ pub(super) fn checked(
     bytes: &[u8],
     catalog: &'static Catalog,
 ) -> (Option<Inventory>, Vec<Problem>) {
-    split_warnings(document::read(name, bytes, catalog, &[]))
+    split_warnings(document::read(name, bytes, catalog))
 }
 
 /// Moves the warnings that are not acknowledged into the inventory, and returns the errors.

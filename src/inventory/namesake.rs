@@ -13,17 +13,11 @@ use serde_json::Value as Json;
 use super::origin;
 use crate::base::builtin::{self, SourceFiles};
 use crate::base::span::Source;
-use crate::inventory::alias::{Aliases, Scope};
-use crate::inventory::product::tables::GENERIC_NAMES;
+use crate::inventory::product::tables::RESERVED_PLAYBOOKS;
 
 /// The variable that holds the values which built-in files read instead of those of the namesakes. It exists
 /// only if a namesake has a table, and no table can have this name.
 pub(super) const BUILT_IN_VIEW: &str = "_built_in";
-
-/// The releases in which any file replaced the built-in playbook of its name, and was expected to.
-const FIRST_RELEASES: [&str; 2] = ["d008000", "112e3be"];
-/// The last release that did not distinguish copies from namesakes.
-const LAST_RELEASE_WITHOUT_NAMESAKES: &str = "9009f3a2";
 
 /// A custom playbook that has a built-in name, and is not a replacement of the built-in playbook.
 #[derive(Debug, Clone)]
@@ -57,9 +51,7 @@ impl Header {
     fn of(text: &str) -> Option<Self> {
         let document: toml::Table = text.parse().ok()?;
         let value = |key: &str| document.get("playbook")?.get(key)?.as_str();
-        let name = value("name")?;
-        let name = Aliases::built_in().replacement(Scope::Playbook, name).unwrap_or(name);
-        Some(Self { name: name.to_owned(), on: value("on").map(str::to_owned) })
+        Some(Self { name: value("name")?.to_owned(), on: value("on").map(str::to_owned) })
     }
 
     fn of_built_in(name: &str) -> Option<Self> {
@@ -71,12 +63,6 @@ fn path_of(name: &str) -> String {
     format!("playbooks/{name}.toml")
 }
 
-/// Returns whether one of the first releases had the playbook under its current name.
-fn is_in_first_releases(name: &str) -> bool {
-    origin::releases_with(&path_of(name)).any(|release| FIRST_RELEASES.contains(&release))
-        && Aliases::built_in().former_names(Scope::Playbook, "", name).is_empty()
-}
-
 /// Returns the name of a built-in playbook without a table while a namesake has its name.
 pub fn coexisting_name(name: &str) -> String {
     format!("builtin-{name}")
@@ -85,10 +71,6 @@ pub fn coexisting_name(name: &str) -> String {
 /// Returns the names of the built-in playbooks that the custom playbook in the file `file_stem` replaces.
 /// `has_template` returns whether the user has a template of a name.
 pub fn replaced_playbooks(file_stem: &str, text: &str, has_template: &dyn Fn(&str) -> bool) -> Vec<String> {
-    // Only the first releases used the former names of playbooks.
-    if let Some(current) = Aliases::built_in().replacement(Scope::Playbook, file_stem) {
-        return vec![current.to_owned()];
-    }
     let Some(own) = Header::of(text) else { return vec![file_stem.to_owned()] };
     let is_replaced = |name: &&str| {
         let Some(built_in) = Header::of_built_in(name) else { return false };
@@ -98,22 +80,17 @@ pub fn replaced_playbooks(file_stem: &str, text: &str, has_template: &dyn Fn(&st
             None => *name == own.name && own.on.is_none(),
         };
         is_candidate
-            && (was_replaced_by_name(&own, &built_in) || origin::is_copy(&path_of(name), text, has_template))
+            && (is_replaced_by_name(&own, &built_in) || origin::is_copy(&path_of(name), text, has_template))
     };
     let mut names = vec![file_stem, &own.name];
     names.dedup();
     names.into_iter().filter(is_replaced).map(str::to_owned).collect()
 }
 
-/// Returns whether `own` may be a replacement that was written from scratch for an earlier release.
-fn was_replaced_by_name(own: &Header, built_in: &Header) -> bool {
-    if is_in_first_releases(&built_in.name) {
-        return !GENERIC_NAMES.contains(&built_in.name.as_str());
-    }
-    built_in.on.is_some()
-        && own.on == built_in.on
-        && origin::releases_with(&path_of(&built_in.name))
-            .any(|release| release == LAST_RELEASE_WITHOUT_NAMESAKES)
+/// Returns whether `own` counts as a replacement even if it shares nothing with the built-in playbook.
+fn is_replaced_by_name(own: &Header, built_in: &Header) -> bool {
+    let has_same_role = own.on == built_in.on && own.on.as_ref().is_some_and(|role| role != "base");
+    has_same_role || RESERVED_PLAYBOOKS.contains(&built_in.name.as_str())
 }
 
 /// Returns the namesakes among `files`, from which the replaced playbooks have been removed. `is_role` returns
@@ -127,8 +104,8 @@ pub(super) fn find(files: &SourceFiles, is_role: impl Fn(&str) -> bool) -> Vec<N
         let Header { name, on } = Header::of(&source.text)?;
         let built_in = match has_built_in(&name).then(|| Header::of_built_in(&name)).flatten() {
             Some(Header { on: None, .. }) => BuiltInKind::Component,
-            // The code refers to these playbooks by name. A file of another name has always run beside them.
-            Some(_) if is_in_first_releases(&name) => return None,
+            // The code refers to these playbooks by name. A file of another name runs beside them.
+            Some(_) if RESERVED_PLAYBOOKS.contains(&name.as_str()) => return None,
             Some(_) => BuiltInKind::Playbook,
             None if on.is_none() && is_role(&name) => BuiltInKind::Role,
             None => return None,

@@ -76,11 +76,6 @@ impl Reader {
         Self { mode: Mode::Repair, ..Self::new(source, &schema::EMPTY) }
     }
 
-    /// Returns true if further problems are shown to the user.
-    pub(super) fn is_reporting(&self) -> bool {
-        self.mode == Mode::Report && !self.is_full()
-    }
-
     pub(super) fn has_accepted_all(&self) -> bool {
         !self.has_rejected && self.problems.is_empty()
     }

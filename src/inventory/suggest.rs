@@ -1,22 +1,19 @@
 //! Suggestions for unknown keys, tables and values.
 
-use super::foreign::rules::{self, normalize};
+use super::foreign_names::{self, normalize};
 use super::key::{Key, join_path};
+use super::product::native_settings;
 use super::schema::Schema;
 use crate::base::hint::Hint;
 
 /// The maximum number of names that a hint lists.
 const MAX_LISTED: usize = 6;
 
-/// The keys and tables that hacluster no longer accepts. Each entry is the parent table, the key and advice
-/// for the user.
-const REMOVED_KEYS: &[(&str, &str, &str)] = &[
-    ("timescaledb", "mode", "remove the line: [timescaledb] is always a separate server"),
-    (
-        "truenas",
-        "platform",
-        "remove the line if the NAS runs Debian; for TrueNAS SCALE, see `hacluster explain truenas.runs_on`",
-    ),
+/// The unknown keys and tables that need more than their removal. Each entry is the parent table, the key and advice.
+const ADVICE: &[(&str, &str, &str)] = &[
+    ("timescaledb", "mode", UPGRADE_ADVICE),
+    ("truenas", "platform", UPGRADE_ADVICE),
+    ("truenas", "api_key", UPGRADE_ADVICE),
     ("timescaledb", "readers", TIMESCALEDB_ADVICE),
     ("timescaledb", "databases", TIMESCALEDB_ADVICE),
     ("ingress", "controller", NGINX_ADVICE),
@@ -25,6 +22,8 @@ const REMOVED_KEYS: &[(&str, &str, &str)] = &[
     ("", "ingress-nginx", NGINX_ADVICE),
     ("", "ingress_nginx", NGINX_ADVICE),
 ];
+
+const UPGRADE_ADVICE: &str = "do not just remove the line, which would change what is installed; run `fmt --upgrade` with hacluster 0.4.0";
 
 const TIMESCALEDB_ADVICE: &str = "declare users and databases in [[postgres.user]] and [[postgres.database]], with instance = \"timescaledb\"";
 
@@ -64,26 +63,25 @@ pub(super) fn is_misspelling(word: &str, key: &str) -> bool {
     nearest(word, [key].into_iter()).is_some()
 }
 
-/// Returns true if an earlier release had the key `word` in `table`.
-pub(super) fn is_removed(table: &str, word: &str) -> bool {
-    REMOVED_KEYS.iter().any(|(of, key, _)| (*of, *key) == (table, word))
+/// Returns true if the unknown key `word` of `table` has its own advice.
+pub(super) fn has_advice(table: &str, word: &str) -> bool {
+    ADVICE.iter().any(|(of, key, _)| (*of, *key) == (table, word))
 }
 
 /// Returns the key among `keys` for which `word` is a misspelling, a synonym, or the name without its unit.
 pub(super) fn intended_key<'k>(table: &str, word: &str, keys: &'k [Key]) -> Option<&'k str> {
     let own = || keys.iter().map(|key| key.name);
     let name = normalize(word);
-    let synonym = || {
-        let mut renames = rules::find(table, &name).into_iter();
-        renames.find_map(|rule| own().find(|key| *key == rule.action))
-    };
+    let synonym = || foreign_names::find(table, &name).find(|known| own().any(|key| key == *known));
     // As in `retention` for `retention_days`.
     let with_unit = || {
         let is_unit = |rest: &str| ["_days", "_mib", "_gib", "_milliseconds"].contains(&rest);
         own().find(|key| key.strip_prefix(word).is_some_and(is_unit))
     };
     let respelled = own().find(|key| *key == name);
-    respelled.or_else(synonym).or_else(|| nearest(word, own())).or_else(with_unit)
+    let native =
+        || native_settings::key_for(table, &name).and_then(|native| own().find(|key| *key == native));
+    respelled.or_else(synonym).or_else(native).or_else(|| nearest(word, own())).or_else(with_unit)
 }
 
 /// Returns the hint for an unknown key. Searches its own table, then all tables.
@@ -97,8 +95,11 @@ pub(super) fn unknown(
     keys: &[Key],
     fits: impl Fn(&str, &Key) -> bool,
 ) -> Option<String> {
-    if let Some((_, _, advice)) = REMOVED_KEYS.iter().find(|(of, key, _)| (*of, *key) == (table, word)) {
+    if let Some((_, _, advice)) = ADVICE.iter().find(|(of, key, _)| (*of, *key) == (table, word)) {
         return Some((*advice).to_owned());
+    }
+    if let Some(key) = native_settings::key_for(table, &normalize(word)) {
+        return Some(format!("did you mean `{key}`?"));
     }
     if let Some(near) = intended_key(table, word, keys) {
         return Some(format!("did you mean `{}`?", styled(schema, table, near)));
@@ -121,9 +122,8 @@ pub(super) fn unknown(
 
 /// Returns the hint for a top-level table that has another name in an inventory.
 pub(super) fn table_of_other_tool(schema: &Schema, word: &str) -> Option<String> {
-    let rule = rules::find("", &normalize(word)).into_iter().find(|rule| schema.is_table(rule.action))?;
-    let note = rule.note.map_or_else(String::new, |note| format!(" {note}"));
-    Some(format!("did you mean `{}`?{note}", schema.bracketed(rule.action)))
+    let table = foreign_names::find("", &normalize(word)).find(|table| schema.is_table(table))?;
+    Some(format!("did you mean `{}`?", schema.bracketed(table)))
 }
 
 /// Returns the hint for an unknown key that resembles no other key.

@@ -67,7 +67,6 @@ macro_rules! table {
                     doc: concat!($($doc),+).trim_ascii_start(),
                     required: $crate::inventory::table::required!($type $(, $default)?),
                     accepts: $crate::inventory::value::accepts::<$type>,
-                    repair: $crate::inventory::value::repair::<$type>,
                 },
             )+];
 

@@ -7,7 +7,6 @@ use toml::de::DeValue;
 
 use super::reader::{Node, Reader};
 use super::value::Value;
-use super::value::choice::parse_duration;
 use super::value::invalid::InvalidValue;
 use crate::base::duration::{self, Unit};
 
@@ -42,7 +41,7 @@ time_counts! {
 fn read_count<T: Value>(unit: Unit, value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<u32> {
     let count = match value.get_ref() {
         DeValue::Integer(number) => u64::from_str_radix(number.as_str(), number.radix()).ok(),
-        DeValue::String(text) => match parse_duration(text).map(|length| unit.count(length)) {
+        DeValue::String(text) => match duration::parse(text).map(|length| unit.count(length)) {
             Some(None) => {
                 let message = format!("is {text:?}, which is not a whole number of {}", unit.name);
                 let help = format!("round the value to whole {}", unit.name);

@@ -106,7 +106,7 @@ impl<'a> ClusterHealth<'a> {
         }
         if let Some(member) = status.members.iter().find(|member| member.health != Health::Healthy) {
             let finding =
-                status.troubles.iter().chain(&status.unknown).find(|text| text.contains(&member.host));
+                status.problems.iter().chain(&status.unknown).find(|text| text.contains(&member.host));
             return Err(finding.cloned().unwrap_or_else(|| format!("{} is not healthy", member.host)));
         }
         if let Some(group) = self.groups().find(|group| !group.is_healthy(view)) {

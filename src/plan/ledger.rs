@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use sha2::Sha256;
 
@@ -89,8 +89,9 @@ impl LedgerHeader {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnedResource {
     /// The resource kind, reduced to the fields that its removal needs.
-    #[serde(serialize_with = "serialize_kind", deserialize_with = "deserialize_kind")]
+    #[serde(deserialize_with = "super::ledger_migration::deserialize_kind")]
     pub kind: Json,
+    #[serde(deserialize_with = "super::ledger_migration::deserialize_playbook")]
     pub playbook: String,
     /// Whether the resource existed before hacluster managed it. If so, it is never removed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -106,54 +107,6 @@ pub struct OwnedResource {
     /// The units to restart or reload when the resource changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notifies: Vec<(String, OnChange)>,
-}
-
-/// The step keys that a ledger stores under another name: the table, the stored name and the name in
-/// playbooks. Keeping the stored names lets earlier releases read the ledger.
-const STORED_KEYS: [(&str, &str, &str); 8] = [
-    ("certificate", "renew", "renew_before_days"),
-    ("download", "replaces", "overwrite"),
-    ("link", "replaces", "overwrite"),
-    ("unit", "patience", "health_timeout"),
-    ("unit", "reads", "config_files"),
-    ("unit.live", "ask", "command"),
-    ("unit.live", "form", "format"),
-    ("unit.live", "holds", "expect"),
-];
-
-fn serialize_kind<S: Serializer>(kind: &Json, serializer: S) -> Result<S::Ok, S::Error> {
-    let mut kind = kind.clone();
-    for (table, stored, current) in STORED_KEYS {
-        rename_key(&mut kind, &format!("{table}.{current}"), stored);
-    }
-    kind.serialize(serializer)
-}
-
-fn deserialize_kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Json, D::Error> {
-    let mut kind = Json::deserialize(deserializer)?;
-    for (table, stored, current) in STORED_KEYS {
-        rename_key(&mut kind, &format!("{table}.{stored}"), current);
-    }
-    Ok(kind)
-}
-
-/// Renames the key at the dotted `path`. A `*` matches every key, and a path through a list applies to every
-/// item.
-pub(super) fn rename_key(value: &mut Json, path: &str, new: &str) {
-    match (value, path.split_once('.')) {
-        (Json::Array(items), _) => items.iter_mut().for_each(|item| rename_key(item, path, new)),
-        (Json::Object(table), Some((name, rest))) => {
-            for (_, value) in table.iter_mut().filter(|(key, _)| name == "*" || *key == name) {
-                rename_key(value, rest, new);
-            }
-        }
-        (Json::Object(table), None) => {
-            if let Some(value) = table.remove(path) {
-                table.insert(new.to_owned(), value);
-            }
-        }
-        _ => {}
-    }
 }
 
 impl OwnedResource {
@@ -302,14 +255,14 @@ mod tests {
     }
 
     #[test]
-    fn renamed_step_keys_keep_their_stored_names() {
+    fn former_step_keys_and_playbooks_are_translated() {
         let live = serde_json::json!([{ "ask": "true", "form": "json", "holds": { "command": "a" } }]);
         let unit = serde_json::json!({ "name": "a", "patience": 5, "reads": ["/a"], "live": live });
-        let stored = serde_json::json!({ "kind": { "unit": unit }, "playbook": "base" });
-        let owned: OwnedResource = serde_json::from_value(stored.clone()).unwrap();
+        let stored = serde_json::json!({ "kind": { "unit": unit }, "playbook": "keeper" });
+        let owned: OwnedResource = serde_json::from_value(stored).unwrap();
         let kind: Kind = serde_json::from_value(owned.kind.clone()).unwrap();
         assert!(matches!(kind, Kind::Unit(unit) if unit.health_timeout == 5));
-        assert_eq!(serde_json::to_value(&owned).unwrap(), stored);
+        assert_eq!(owned.playbook, "etcd-auto-evict");
     }
 
     #[test]

@@ -36,6 +36,7 @@ mod restart_predictor;
 pub mod graph;
 pub mod ledger;
 pub mod renames;
+mod ledger_migration;
 pub mod prune;
 
 use std::collections::BTreeMap;

@@ -1,31 +1,32 @@
 //! The former names of resources, for ledgers and selectors that were written before a rename.
 //!
-//! A resource id contains its kind and, for some kinds, the name of its step. Renaming either
-//! changes the id, although nothing changes on the host.
+//! The id of some resources contains the name of their step. Renaming the step changes the id, although nothing
+//! changes on the host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value as Json;
-
 use crate::base::wildcard;
 use crate::inventory::alias::{Aliases, Scope};
-use crate::plan::ledger::{Ledger, rename_key};
+use crate::plan::ledger::Ledger;
+use crate::plan::ledger_migration::{current_setting, with_current_kind, with_stored_names};
 use crate::playbook::expand::Resource;
 use crate::playbook::resource::Kind;
 
 /// Maps former names of the declared resources to their current names.
 #[derive(Debug, Clone, Default)]
 pub struct Renames {
-    aliases: Aliases,
-    /// Full resource ids, as ledgers store them.
+    /// The aliases of playbooks, and the names that only ledgers contain.
+    stored_names: Aliases,
+    stored_ids: BTreeMap<String, String>,
+    /// The full resource ids that follow from the aliases of playbooks.
     ids: BTreeMap<String, String>,
-    /// The shorter names that `--target` accepts: `KIND:NAME`, `PLAYBOOK` and `PLAYBOOK/STEP`.
+    /// The shorter names that `--target` accepts: `KIND:NAME` and `PLAYBOOK/STEP`.
     selectors: BTreeSet<(String, String)>,
 }
 
 impl Renames {
     pub fn new(aliases: &Aliases, resources: &[Resource]) -> Self {
-        let mut renames = Self { aliases: aliases.clone(), ..Self::default() };
+        let mut renames = Self { stored_names: with_stored_names(aliases), ..Self::default() };
         for resource in resources {
             renames.add_resource(aliases, resource, was_named_after_step(resource, resources));
         }
@@ -33,30 +34,17 @@ impl Renames {
     }
 
     fn add_resource(&mut self, aliases: &Aliases, resource: &Resource, had_step_name: bool) {
-        let (playbook, step) = (resource.playbook.as_str(), resource.step.as_str());
-        let steps = aliases.former_names(Scope::Step, &format!("{playbook}/"), step);
-        for old_playbook in aliases.former_names(Scope::Playbook, "", playbook).into_iter().chain([playbook])
-        {
-            let paths = steps.iter().chain([&step]).map(|old| format!("{old_playbook}/{old}"));
-            let paths = paths.map(|old| (old, format!("{playbook}/{step}")));
-            let names = paths.chain([(old_playbook.to_owned(), playbook.to_owned())]);
-            self.selectors.extend(names.filter(|(old, new)| old != new));
+        let (playbook, step) = (&resource.playbook, &resource.step);
+        for old in aliases.former_names(Scope::Step, &format!("{playbook}/"), step) {
+            self.selectors.insert((format!("{playbook}/{old}"), format!("{playbook}/{step}")));
         }
         let Some((owner, label)) = resource.id.split_once('/') else { return };
-        let (kind, name) = (label.split(':').next().unwrap_or_default(), resource.kind.manage().name());
-        let mut names = aliases.former_names(Scope::Resource, &format!("{kind}:"), &name);
-        names.extend(steps.iter().filter(|_| name == step || had_step_name));
-        names.extend(had_step_name.then_some(step));
-        names.push(&name);
-        for old_kind in aliases.former_names(Scope::Kind, "", kind).into_iter().chain([kind]) {
-            for old_name in names.iter().filter(|old_name| old_kind != kind || **old_name != name) {
-                let mut old = format!("{old_kind}:{old_name}");
-                if let Some(item) = resource.item.as_ref().filter(|item| !old.contains(*item)) {
-                    old = format!("{old}@{item}");
-                }
-                self.ids.insert(format!("{owner}/{old}"), resource.id.to_string());
-                self.selectors.insert((old, label.to_owned()));
-            }
+        for old in former_labels(aliases, resource, false) {
+            self.ids.insert(format!("{owner}/{old}"), resource.id.to_string());
+            self.selectors.insert((old, label.to_owned()));
+        }
+        for old in former_labels(&self.stored_names, resource, had_step_name) {
+            self.stored_ids.insert(format!("{owner}/{old}"), resource.id.to_string());
         }
     }
 
@@ -83,56 +71,32 @@ impl Renames {
         ledger.resources =
             ledger.resources.into_iter().map(|(id, fields)| (self.current_id(id), fields)).collect();
         ledger.owned = ledger.owned.into_iter().map(|(id, owned)| (self.current_id(id), owned)).collect();
-        for owned in ledger.owned.values_mut() {
-            self.upgrade_kind(&mut owned.kind);
-            if let Some(new) = self.aliases.replacement(Scope::Playbook, &owned.playbook) {
-                new.clone_into(&mut owned.playbook);
-            }
-        }
         let settings = ledger.inventory.into_iter();
-        ledger.inventory = settings.map(|(key, value)| self.current_setting(&key, value)).collect();
+        ledger.inventory =
+            settings.map(|(key, value)| current_setting(&self.stored_names, &key, value)).collect();
         ledger
     }
 
-    /// Replaces the deprecated names in one entry of a flattened inventory. `text` is JSON, and may be a
-    /// whole list of tables.
-    fn current_setting(&self, key: &str, text: String) -> (String, String) {
-        let key = self.aliases.current_key(key);
-        let Ok(mut value) = serde_json::from_str::<Json>(&text) else { return (key, text) };
-        let stored = value.clone();
-        for alias in self.aliases.in_scope(Scope::InventoryKey) {
-            if let Some(path) = alias.old.strip_prefix(&key).and_then(|rest| rest.strip_prefix('.')) {
-                rename_key(&mut value, path, &alias.new);
-            }
-        }
-        let new_name = |old| self.aliases.replacement(Scope::InventoryValue, &format!("{key}={old}"));
-        let value = stored.as_str().and_then(new_name).map_or(value, Json::from);
-        (key, if value == stored { text } else { value.to_string() })
-    }
-
     fn current_id(&self, id: String) -> String {
-        // Translate a renamed resource kind even if no step declares the id, so that an orphaned resource
-        // can still be removed.
-        let with_current_kind = || {
-            let (owner, label) = id.split_once('/')?;
-            let (kind, name) = label.split_once(':')?;
-            Some(format!("{owner}/{}:{name}", self.aliases.replacement(Scope::Kind, kind)?))
-        };
-        self.ids.get(&id).cloned().or_else(with_current_kind).unwrap_or(id)
+        let id = with_current_kind(id);
+        self.stored_ids.get(&id).cloned().unwrap_or(id)
     }
+}
 
-    /// Translates the deprecated names in a resource that a ledger stores. The playbook aliases apply,
-    /// because a ledger uses the same keys as a playbook step.
-    fn upgrade_kind(&self, kind: &mut Json) {
-        for alias in self.aliases.in_scope(Scope::Kind) {
-            rename_key(kind, &alias.old, &alias.new);
-        }
-        for alias in self.aliases.outermost_first(Scope::PlaybookKey) {
-            if let Some(path) = alias.old.strip_prefix("step.") {
-                rename_key(kind, path, &alias.new);
-            }
-        }
+/// Returns the former ids of a resource, without the host.
+fn former_labels(aliases: &Aliases, resource: &Resource, had_step_name: bool) -> Vec<String> {
+    let label = resource.id.split_once('/').map_or("", |(_, label)| label);
+    let (kind, name) = (label.split(':').next().unwrap_or_default(), resource.kind.manage().name());
+    let mut names = aliases.former_names(Scope::Resource, &format!("{kind}:"), &name);
+    if name == *resource.step || had_step_name {
+        names.extend(aliases.former_names(Scope::Step, &format!("{}/", resource.playbook), &resource.step));
     }
+    names.extend(had_step_name.then_some(resource.step.as_str()));
+    let with_item = |label: String| match resource.item.as_ref().filter(|item| !label.contains(*item)) {
+        Some(item) => format!("{label}@{item}"),
+        None => label,
+    };
+    names.into_iter().map(|old| with_item(format!("{kind}:{old}"))).collect()
 }
 
 /// Returns whether an older ledger may list this resource under its step's name. Earlier releases ignored
@@ -151,13 +115,13 @@ fn was_named_after_step(resource: &Resource, all: &[Resource]) -> bool {
 mod tests {
     use super::*;
     use crate::base::span::Source;
-    use crate::inventory::alias::Scope::{InventoryKey, Kind, Playbook, PlaybookKey, Step};
+    use crate::inventory::alias::Scope::{InventoryKey, Step};
     use crate::plan::ledger::OwnedResource;
     use crate::plan::prune::{DesiredState, orphaned_resources};
     use crate::playbook;
     use crate::playbook::expand::expand;
     use crate::playbook::render::Renderer;
-    use serde_json::json;
+    use serde_json::{Value as Json, json};
 
     const PLAYBOOK: &str = r#"
 [playbook]
@@ -190,9 +154,6 @@ sysctl = { "vm.swappiness" = "1" }
     fn renames() -> Renames {
         let aliases = Aliases::new(&[
             (Step, "shop/first start", "migrate"),
-            (Kind, "account", "user"),
-            (PlaybookKey, "step.user.login", "name"),
-            (Playbook, "store", "shop"),
             (InventoryKey, "shop.loss", "persistence"),
         ]);
         Renames::new(&aliases, &resources())
@@ -201,10 +162,10 @@ sysctl = { "vm.swappiness" = "1" }
     fn old_ledger() -> Ledger {
         let mut ledger = Ledger::new("cold", "salt".into());
         for name in ["shop", "intern"] {
-            let kind = json!({ "account": { "login": name } });
+            let kind = json!({ "user": { "name": name } });
             ledger.owned.insert(
-                format!("n1/account:{name}"),
-                OwnedResource { kind, playbook: "store".into(), ..OwnedResource::default() },
+                format!("n1/user:{name}"),
+                OwnedResource { kind, playbook: "shop".into(), ..OwnedResource::default() },
             );
         }
         ledger.resources.insert("n1/command:first start".into(), [("done".into(), "yes".into())].into());
@@ -216,8 +177,6 @@ sysctl = { "vm.swappiness" = "1" }
     fn an_old_ledger_is_read_with_current_names() {
         let ledger = renames().upgrade_ledger(old_ledger());
         assert_eq!(ledger.resources["n1/command:migrate"]["done"], "yes");
-        let owned = &ledger.owned["n1/user:shop"];
-        assert_eq!((&owned.kind, owned.playbook.as_str()), (&json!({ "user": { "name": "shop" } }), "shop"));
         assert_eq!(ledger.inventory.keys().collect::<Vec<_>>(), ["shop.persistence"]);
         assert_eq!(renames().upgrade_ledger(ledger.clone()), ledger);
     }
@@ -238,7 +197,7 @@ sysctl = { "vm.swappiness" = "1" }
             ("postgres.user", json!([{ "name": "norm", "instance": "cluster" }])),
             ("s3.prefix", json!("norm")),
         ]);
-        assert_eq!(Renames::new(Aliases::built_in(), &[]).upgrade_ledger(old), new);
+        assert_eq!(Renames::new(&Aliases::default(), &[]).upgrade_ledger(old), new);
     }
 
     #[test]
@@ -270,15 +229,14 @@ sysctl = { "vm.swappiness" = "1" }
         let renames = renames();
         for (old, new) in [
             ("shop/first start", "shop/migrate"),
-            ("store/first*", "shop/migrate"),
-            ("store", "shop"),
+            ("shop/first*", "shop/migrate"),
             ("command:first start", "command:migrate"),
-            ("n1/account:shop", "n1/user:shop"),
+            ("n1/command:first start", "n1/command:migrate"),
         ] {
             assert_eq!(renames.current_names(old), [new], "{old}");
         }
         assert!(renames.current_names("shop/*").is_empty());
-        assert_eq!(renames.former_ids("n1/user:shop").collect::<Vec<_>>(), ["n1/account:shop"]);
+        assert_eq!(renames.former_ids("n1/command:migrate").collect::<Vec<_>>(), ["n1/command:first start"]);
     }
 
     #[test]
@@ -297,6 +255,6 @@ sysctl = { "vm.swappiness" = "1" }
         assert_eq!(ids, ["n1/command:migrate", "n1/assert:mounted", "n1/wait:ready"]);
         let renames = Renames::new(&Aliases::default(), &resources);
         assert_eq!(renames.current_id("n1/command:one".to_owned()), "n1/command:migrate");
-        assert_eq!(renames.current_names("wait:three"), ["wait:ready"]);
+        assert!(renames.current_names("wait:three").is_empty());
     }
 }

@@ -7,19 +7,24 @@ use serde::Serialize;
 #[serde(rename_all = "snake_case")]
 pub enum UnreachableKind {
     /// The connection could not be established, or it was lost.
+    #[serde(rename = "no_response")]
     Silent,
     /// This machine has no route to the host, so the host's state is unknown.
     NoRoute,
     /// A jump host on the route is unusable, so the host's state is unknown.
+    #[serde(rename = "jump_host_failed")]
     Behind,
     /// The host presented an untrusted host key, which indicates a reinstalled host or a
     /// man-in-the-middle attack.
+    #[serde(rename = "untrusted_host_key")]
     Untrusted,
     /// The host responded but accepted none of the keys for the SSH user.
+    #[serde(rename = "authentication_failed")]
     Refused,
     /// The SSH user can log in but cannot become root.
     NoRoot,
     /// The login succeeded, but the host's response could not be parsed.
+    #[serde(rename = "invalid_response")]
     Unreadable,
 }
 

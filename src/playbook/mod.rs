@@ -46,7 +46,6 @@ use crate::base::builtin::{self, SourceFiles};
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::problem::{Problem, Problems};
 use crate::base::span::Source;
-use crate::inventory::alias::{Aliases, Scope};
 use crate::inventory::namesake::replaced_playbooks;
 use crate::inventory::{Catalog, decode};
 
@@ -78,7 +77,7 @@ pub fn files(overrides: Option<&Path>, templates: Option<&Path>) -> (SourceFiles
                 {
                     files.remove(&format!("{replaced}.toml"));
                 }
-                custom.push((current_file_name(name), source));
+                custom.push((name, source));
             }
             // Skip hidden files, which editors use for their locks and temporary copies.
             Err(_) if name.starts_with('.') => {}
@@ -91,12 +90,6 @@ pub fn files(overrides: Option<&Path>, templates: Option<&Path>) -> (SourceFiles
         }
     }
     (files, problems)
-}
-
-/// Translates the former file name of a built-in playbook, so that a copy still replaces it.
-fn current_file_name(name: String) -> String {
-    let new = Aliases::built_in().replacement(Scope::Playbook, name.trim_end_matches(".toml"));
-    new.map_or(name, |new| format!("{new}.toml"))
 }
 
 /// Parses and checks all playbooks in `files`, and applies the patches among them.

@@ -81,12 +81,10 @@ impl Playbook {
         &self.body.steps
     }
 
-    /// Returns the names that this playbook and `step` had before any rename. A path that is derived from the
-    /// original names therefore never changes.
-    pub fn original_names<'a>(&'a self, step: &'a str) -> (&'a str, &'a str) {
-        let playbooks = Aliases::built_in().former_names(Scope::Playbook, "", &self.name);
+    /// Returns the name that `step` had before any rename. A path that is derived from it never changes.
+    pub fn original_name<'a>(&'a self, step: &'a str) -> &'a str {
         let steps = self.body.aliases.former_names(Scope::Step, &format!("{}/", self.name), step);
-        (playbooks.first().copied().unwrap_or(&self.name), steps.first().copied().unwrap_or(step))
+        steps.first().copied().unwrap_or(step)
     }
 
     /// Returns the `[group]` table, if the playbook declares a group.

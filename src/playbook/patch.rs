@@ -15,7 +15,7 @@ use super::step_tables::{ComponentResources, deserialize_with_steps};
 use super::unit_files::add_file_steps;
 use crate::base::problem::{Problem, Problems};
 use crate::base::span::{Source, SourceLocation};
-use crate::inventory::alias::{Aliases, Scope, upgrade_playbook};
+use crate::inventory::alias::Scope;
 use crate::inventory::document;
 
 const CODE: &str = "HAC-E150";
@@ -47,8 +47,7 @@ pub(super) fn is_patch(source: &Source) -> bool {
 
 /// Applies the patch in `source` to the playbook that it names.
 pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<(), Problems> {
-    let mut document = document(source, &["step", "replace", "output"])?;
-    Problems::check(upgrade_playbook(document.get_mut(), source, Aliases::built_in()).errors)?;
+    let mut document = document(source)?;
     add_file_steps(document.get_mut(), "step", source)?;
     let unit_files = add_file_steps(document.get_mut(), "replace", source)?;
     let (document, resources) = deserialize_with_steps::<Document>(document, &["step", "replace"], source)?;

@@ -24,30 +24,11 @@ use crate::base::shared::Shared;
 use crate::base::span::{Source, SourceLocation};
 use crate::facts::group_member::GroupCommands;
 use crate::facts::release::RELEASES;
-use crate::inventory::{ExpectedFile, PLAYBOOK_START, document, language};
+use crate::inventory::document;
 use crate::playbook::group::GroupId;
 use crate::playbook::resource::{Kind, each_kind};
 
 type Text = Spanned<String>;
-
-const EXPECTED_FILE: ExpectedFile = ExpectedFile { what: "a playbook", start: PLAYBOOK_START };
-
-/// The list includes the deprecated names `cause` and `refuse`, because names are translated only after the
-/// syntax check.
-const REPEATED_TABLES: &[&str] = &[
-    "step",
-    "diagnosis",
-    "output",
-    "data",
-    "port",
-    "validation",
-    "metrics",
-    "probe",
-    "alert",
-    "dashboard",
-    "cause",
-    "refuse",
-];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -183,10 +164,7 @@ pub(super) fn read_playbook_lazily(source: &Arc<Source>) -> Option<Playbook> {
 }
 
 fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
-    if let Some(problem) = language(source, EXPECTED_FILE) {
-        return Err(problem.into());
-    }
-    let mut document = document(source, REPEATED_TABLES)?;
+    let mut document = document(source)?;
     add_file_steps(document.get_mut(), "step", source)?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
     let (document, resources) = deserialize_with_steps::<Document>(document, &["step"], source)?;

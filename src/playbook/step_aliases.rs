@@ -10,12 +10,7 @@ use crate::inventory::alias::{Aliases, Scope, declared_aliases, upgrade_playbook
 
 /// Replaces the deprecated names in a parsed playbook, and returns the aliases that the playbook declares.
 pub(super) fn translate(document: &mut DeTable<'_>, source: &Arc<Source>) -> Result<Aliases, Problems> {
-    // Built-in playbooks need no translation, because a test ensures that they use only current names.
-    let mut problems = if source.is_built_in {
-        Vec::new()
-    } else {
-        upgrade_playbook(document, source, Aliases::built_in()).errors
-    };
+    let mut problems = upgrade_playbook(document, source).errors;
     // Errors are ignored here, because the inventory catalog reports a malformed `[aliases]` table.
     let declared = declared_aliases(document).unwrap_or_default();
     let steps = document.get("step").and_then(|steps| steps.get_ref().as_array()).into_iter().flatten();

@@ -3,20 +3,16 @@
 //! [`parse`] reads YAML as Compose does: with anchors, merge keys, several documents, and the tags `!reset` and
 //! `!override`. [`parse_strictly`] accepts only what all parsers read in the same way.
 
-use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Tag};
+use granit_parser::{Event, Marker, Parser, ScalarStyle, ScanError, options};
 
 use crate::base::problem::Problem;
 use crate::base::span::{Source, SourceLocation, line_indices};
 
 const MAX_DEPTH: usize = 64;
-/// Each repair parses the file again.
-const MAX_REPAIRS: usize = 200;
-
 #[derive(Debug)]
 pub(crate) enum Value {
     Null,
@@ -123,7 +119,7 @@ type Substitute<'a> = &'a mut dyn FnMut(&str, &SourceLocation) -> String;
 /// Returns the documents of `source` that are not empty. `substitute` receives each value, but no key.
 pub(crate) fn parse(source: &Arc<Source>, substitute: Substitute<'_>) -> Result<Vec<Rc<Node>>, Problem> {
     let lines = Lines { source, lines: line_indices(&source.text).collect() };
-    let events = read_events(&source.text).map_err(|error| lines.syntax_error(&error))?;
+    let events = read_events(&source.text, false).map_err(|error| lines.syntax_error(&error))?;
     let mut builder =
         Builder { lines, events: events.into_iter(), anchors: BTreeMap::new(), substitute, is_strict: false };
     let mut documents = Vec::new();
@@ -137,7 +133,7 @@ pub(crate) fn parse(source: &Arc<Source>, substitute: Substitute<'_>) -> Result<
 /// Returns the only document of `source`, or `None` if it is empty. Aliases are refused, and null stays text.
 pub(crate) fn parse_strictly(source: &Arc<Source>) -> Result<Option<Rc<Node>>, Problem> {
     let lines = Lines { source, lines: line_indices(&source.text).collect() };
-    let events = read_strictly(&source.text).map_err(|error| {
+    let events = read_events(&source.text, true).map_err(|error| {
         invalid(&lines.locate(error.marker(), ""), format!("invalid YAML: {}", error.info()))
             .help("check the preceding value; if it contains a quote or colon, use the `tojson` filter")
     })?;
@@ -158,76 +154,21 @@ fn invalid(at: &SourceLocation, message: impl Into<String>) -> Problem {
     Problem::error(&at.source, "HAC-E440", at.span.clone(), message)
 }
 
-type Events = Vec<(Event<'static>, Marker)>;
-
-/// Parses `text`, and tolerates the white space that Compose accepts although the YAML standard does not.
-fn read_events(text: &str) -> Result<Events, ScanError> {
-    let first = match read_strictly(text) {
-        Ok(events) => return Ok(events),
-        Err(error) => error,
-    };
-    let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
-    let (mut error, mut indented) = (first.clone(), BTreeSet::new());
-    for _ in 0..MAX_REPAIRS {
-        if repair(&mut lines, &error, &mut indented).is_none() {
-            // A missing bracket or quote looks like a series of lines with too little indentation.
-            return Err(if indented.contains(&error.marker().line().saturating_sub(2)) {
-                first
-            } else {
-                error
-            });
-        }
-        match read_strictly(&lines.concat()) {
-            Ok(events) => return Ok(events),
-            Err(next) => error = next,
-        }
-    }
-    Err(first)
-}
-
-fn read_strictly(text: &str) -> Result<Events, ScanError> {
-    let mut events = Vec::new();
-    for event in Parser::new_from_str(text) {
-        let (event, span) = event?;
-        let owned = |tag: Option<Cow<'_, Tag>>| tag.map(|tag| Cow::Owned(tag.into_owned()));
-        let event = match event {
-            Event::Scalar(text, style, anchor, tag) => {
-                Event::Scalar(text.into_owned().into(), style, anchor, owned(tag))
-            }
-            Event::SequenceStart(anchor, tag) => Event::SequenceStart(anchor, owned(tag)),
-            Event::MappingStart(anchor, tag) => Event::MappingStart(anchor, owned(tag)),
-            Event::SequenceEnd => Event::SequenceEnd,
-            Event::MappingEnd => Event::MappingEnd,
-            Event::Alias(anchor) => Event::Alias(anchor),
-            _ => continue,
-        };
-        events.push((event, span.start));
-    }
+/// Returns the events that make up values.
+fn read_events(text: &str, is_strict: bool) -> Result<Vec<(Event<'_>, Marker)>, ScanError> {
+    let events = Parser::new_from_str_with_options(text, options! { strict_indentation: is_strict });
+    let mut events =
+        events.map(|event| event.map(|(event, span)| (event, span.start))).collect::<Result<Vec<_>, _>>()?;
+    events.retain(|(event, _)| {
+        !matches!(
+            event,
+            Event::StreamStart { .. }
+                | Event::StreamEnd { .. }
+                | Event::DocumentStart { .. }
+                | Event::DocumentEnd { .. }
+        )
+    });
     Ok(events)
-}
-
-/// Adds white space where it has no meaning: inside brackets or quotes, after a colon, or before a comment.
-fn repair(lines: &mut [String], error: &ScanError, indented: &mut BTreeSet<usize>) -> Option<()> {
-    let (index, column) = (error.marker().line().checked_sub(1)?, error.marker().col());
-    let index = match error.info() {
-        "invalid indentation" | "invalid indentation in flow construct" => index,
-        "invalid indentation in quoted scalar" => {
-            (index + 1..lines.len()).find(|next| !indented.contains(next))?
-        }
-        "':' must be followed by a valid YAML whitespace" => {
-            let line = lines.get_mut(index)?;
-            line.insert(line.find(":\t")? + 1, ' ');
-            return Some(());
-        }
-        "comments must be separated from other tokens by whitespace" => {
-            let line = lines.get_mut(index)?;
-            line.insert(line.char_indices().nth(column)?.0, ' ');
-            return Some(());
-        }
-        _ => return None,
-    };
-    lines.get_mut(index)?.insert_str(0, &" ".repeat(MAX_DEPTH));
-    indented.insert(index).then_some(())
 }
 
 struct Lines<'a> {
@@ -253,35 +194,15 @@ impl Lines<'_> {
     }
 
     fn syntax_error(&self, error: &ScanError) -> Problem {
-        // The parser can notice a wrong character one line late, or report the start of the value before it.
-        let line = error.marker().line();
-        let mut near =
-            [line, line + 1, line.saturating_sub(1)].into_iter().map(|line| Marker::new(0, line, 0));
-        if let Some((marker, (message, help))) =
-            near.find_map(|marker| Some((marker, wrong_character(self.line(&marker).1)?)))
-        {
-            return invalid(&self.locate(&marker, ""), message).help(help);
-        }
-        invalid(&self.locate(error.marker(), ""), format!("invalid YAML: {}", error.info()))
-            .help("check the indentation, quotes and brackets of this line and the ones before")
-    }
-}
-
-/// Returns the message and the hint for a character that an editor or a web page has put into `line`.
-fn wrong_character(line: &str) -> Option<(&'static str, &'static str)> {
-    if line.trim_start_matches(' ').starts_with('\t') {
-        Some(("the line is indented with a tab", "indent YAML with spaces"))
-    } else if line.starts_with("```") {
-        Some(("the line is a Markdown code fence", "remove the fences, and any text outside them"))
-    } else {
-        line.contains('\u{a0}')
-            .then_some(("the line has a no-break space", "replace it with an ordinary space"))
+        invalid(&self.locate(error.marker(), ""), format!("invalid YAML: {}", error.info())).help(
+            "check the quotes and brackets of this line and the ones before, and indent with plain spaces",
+        )
     }
 }
 
 struct Builder<'a, 's> {
     lines: Lines<'a>,
-    events: std::vec::IntoIter<(Event<'static>, Marker)>,
+    events: std::vec::IntoIter<(Event<'a>, Marker)>,
     anchors: BTreeMap<usize, Rc<Node>>,
     substitute: Substitute<'s>,
     is_strict: bool,
@@ -289,21 +210,30 @@ struct Builder<'a, 's> {
 
 impl Builder<'_, '_> {
     fn node(&mut self, depth: usize) -> Result<Rc<Node>, Problem> {
-        let (event, marker) = self.events.next().unwrap_or((Event::Nothing, Marker::default()));
-        let at = self.lines.locate(&marker, if let Event::Scalar(text, ..) = &event { text } else { "" });
+        let Some((event, marker)) = self.events.next() else {
+            return Err(invalid(&self.lines.locate(&Marker::default(), ""), "the YAML ends early")
+                .help("complete the file"));
+        };
+        let at =
+            self.lines.locate(&marker, if let Event::Scalar { value, .. } = &event { value } else { "" });
         let too_deep = || invalid(&at, "the YAML is nested too deeply").help("reduce the nesting");
-        let is_plain = matches!(event, Event::Scalar(_, ScalarStyle::Plain, ..));
+        let is_plain = matches!(event, Event::Scalar { style: ScalarStyle::Plain { .. }, .. });
         let (value, anchor, tag) = match event {
             _ if depth > MAX_DEPTH => return Err(too_deep()),
-            Event::Scalar(text, ScalarStyle::Plain, anchor, tag)
-                if !self.is_strict && matches!(&*text, "" | "~" | "null") =>
+            Event::Scalar { value, anchor_id, tag, .. }
+                if is_plain && !self.is_strict && matches!(&*value, "" | "~" | "null") =>
             {
-                (Value::Null, anchor, tag)
+                (Value::Null, anchor_id, tag)
             }
-            Event::Scalar(text, _, anchor, tag) => (Value::Text((self.substitute)(&text, &at)), anchor, tag),
-            Event::SequenceStart(anchor, tag) => (self.list(depth)?, anchor, tag),
-            Event::MappingStart(anchor, tag) => (Value::Map(self.mapping(depth)?), anchor, tag),
-            Event::Alias(anchor) => return self.alias(anchor, &at),
+            Event::Scalar { style: ScalarStyle::Plain { implicit: true, .. }, anchor_id, tag, .. } => {
+                (Value::Text(String::new()), anchor_id, tag)
+            }
+            Event::Scalar { value, anchor_id, tag, .. } => {
+                (Value::Text((self.substitute)(&value, &at)), anchor_id, tag)
+            }
+            Event::SequenceStart { anchor_id, tag, .. } => (self.list(depth)?, anchor_id, tag),
+            Event::MappingStart { anchor_id, tag, .. } => (Value::Map(self.mapping(depth)?), anchor_id, tag),
+            Event::Alias { anchor_id, .. } => return self.alias(anchor_id, &at),
             _ => (Value::Null, 0, None),
         };
         let height = match &value {
@@ -314,7 +244,7 @@ impl Builder<'_, '_> {
         if height > Some(MAX_DEPTH) {
             return Err(too_deep());
         }
-        let merge = match tag.as_ref().map(|tag| tag.suffix.as_str()) {
+        let merge = match tag.as_ref().map(|tag| tag.suffix()) {
             Some("reset") => Merge::Reset,
             Some("override") => Merge::Override,
             _ => Merge::Extend,
@@ -337,7 +267,8 @@ impl Builder<'_, '_> {
     /// Consumes the end of the current list or mapping, if that is the next event.
     fn take_end(&mut self) -> bool {
         let next = self.events.as_slice().first();
-        let is_end = next.is_none_or(|(event, _)| matches!(event, Event::SequenceEnd | Event::MappingEnd));
+        let is_end = next
+            .is_none_or(|(event, _)| matches!(event, Event::SequenceEnd { .. } | Event::MappingEnd { .. }));
         if is_end {
             self.events.next();
         }
@@ -353,7 +284,9 @@ impl Builder<'_, '_> {
     }
 
     fn key(&mut self, depth: usize) -> Result<(String, SourceLocation), Problem> {
-        if let Some((Event::Scalar(text, _, 0, _), marker)) = self.events.as_slice().first() {
+        if let Some((Event::Scalar { value: text, anchor_id: 0, .. }, marker)) =
+            self.events.as_slice().first()
+        {
             let key = (text.to_string(), self.lines.locate(marker, text));
             self.events.next();
             return Ok(key);

@@ -18,11 +18,13 @@ pub struct DriftFinding {
     pub id: String,
     pub host: String,
     /// The differences, one clause each, such as `mode is 0600, was applied as 0640`.
+    #[serde(rename = "differences")]
     pub what: Vec<String>,
     /// The same clauses in the terms for display, if they describe stored fields.
     #[serde(skip)]
     pub displayed: Option<Vec<String>>,
     /// The cause of the differences, or an empty string if it is unknown.
+    #[serde(rename = "message")]
     pub why: String,
     /// The diff with which `apply` would restore a file.
     pub diff: Option<String>,
@@ -61,7 +63,7 @@ impl DriftReport {
             lists.iter().flat_map(|(kind, list)| list.iter().map(|finding| tagged_json(kind, finding)));
         let mut lines: Vec<Value> = findings.collect();
         let unreachable = self.unreachable.iter().map(
-            |(host, failure)| json!({ "type": "unreachable", "host": host, "kind": failure.kind, "why": failure.why }),
+            |(host, failure)| json!({ "type": "unreachable", "host": host, "cause": failure.kind, "message": failure.why }),
         );
         lines.extend(unreachable);
         lines.extend(self.unhealthy.iter().map(|text| json!({ "type": "unhealthy", "text": text })));

@@ -90,7 +90,7 @@ impl Reason {
             Self::Unreachable => "unreachable",
             Self::HostKey => "host_key",
             Self::Unsafe => "unsafe",
-            Self::SplitBrain => "divided",
+            Self::SplitBrain => "split_brain",
             Self::Locked => "locked",
             Self::StalePlan => "stale_plan",
             Self::Host => "host",
@@ -154,8 +154,8 @@ impl Failure {
     pub fn json(&self) -> Vec<Value> {
         let error = json!({
             "type": "error",
-            "reason": self.reason.as_str(),
-            "exit": self.exit().code(),
+            "cause": self.reason.as_str(),
+            "exit_code": self.exit().code(),
             "message": self.message,
             "hints": self.hints,
         });
@@ -278,6 +278,6 @@ mod tests {
         let broken = Failure::from(io::Error::from(io::ErrorKind::BrokenPipe));
         assert_eq!(broken.exit(), Exit::Clean);
         let other = Failure::from(io::Error::other("disk full"));
-        assert_eq!((other.exit(), other.json()[0]["reason"].as_str()), (Exit::Error, Some("internal")));
+        assert_eq!((other.exit(), other.json()[0]["cause"].as_str()), (Exit::Error, Some("internal")));
     }
 }

@@ -45,7 +45,7 @@ impl QuorumLosses {
             let left = votes.left(*loss);
             json!({
                 "type": "loss", "component": self.component, "lost": votes.describe_loss(*loss),
-                "left": left, "decides": left >= votes.quorum(), "then": outcome, "candidates": candidates,
+                "remaining_votes": left, "has_quorum": left >= votes.quorum(), "outcome": outcome, "candidates": candidates,
             })
         };
         let summary = json!({
@@ -131,7 +131,7 @@ impl FaultsReport {
         });
         let service = |placement: &ServicePlacement| {
             let ServicePlacement { component, outcome: then, .. } = placement;
-            json!({ "type": "service", "component": component, "hosts": placement.location_text(), "then": then })
+            json!({ "type": "service", "component": component, "hosts": placement.location_text(), "outcome": then })
         };
         let services = self.services.iter().map(service);
         let quorums = self.components.iter().flat_map(QuorumLosses::json);

@@ -94,7 +94,7 @@ impl HostLossReport<'_> {
     }
 
     pub fn json(&self) -> Vec<Value> {
-        let row = |[what, then]: [String; 2]| json!({ "type": "lost", "hosts": self.hosts, "what": what, "then": then });
+        let row = |[what, then]: [String; 2]| json!({ "type": "lost", "hosts": self.hosts, "subject": what, "outcome": then });
         self.rows().into_iter().map(row).collect()
     }
 

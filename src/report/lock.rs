@@ -29,8 +29,8 @@ pub fn json(host: &str, identity: Option<&HostIdentity>, failure: UnreachableKin
     json!({
         "type": "lock",
         "host": host,
-        "answers": identity.is_some(),
-        "away": identity.is_none().then_some(failure),
+        "reachable": identity.is_some(),
+        "cause": identity.is_none().then_some(failure),
         "held_by": holder.map(|holder| &holder.description),
         "held_seconds": holder.map(|holder| holder.seconds),
         "running": running.map(|running| json!({ "run": running.run, "unit": running.unit, "steps": running.steps })),

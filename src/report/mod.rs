@@ -28,7 +28,6 @@ mod diagnostic;
 mod activity;
 mod excerpt;
 mod snippet;
-mod json_synonyms;
 mod key_diff;
 mod layout;
 mod event_text;

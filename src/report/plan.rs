@@ -19,11 +19,13 @@ pub enum ActionKind {
     /// The resource remains on its host, but hacluster stops managing it.
     Forget,
     /// The change would overwrite an object that hacluster does not manage.
+    #[serde(rename = "conflict")]
     InTheWay,
     /// A unit performs its pending restart.
     Restart,
     Reload,
     /// The change is known only after the steps that it depends on have been applied.
+    #[serde(rename = "known_after_apply")]
     Later,
     Unreadable,
     /// The change is refused because it would currently be harmful.
@@ -37,7 +39,7 @@ pub struct PlannedAction {
     /// The resource's kind and name, which is its id without the host.
     pub label: String,
     pub playbook: String,
-    #[serde(rename = "action")]
+    #[serde(rename = "action_type")]
     pub sign: ActionKind,
     pub reason: String,
     /// The fields that change. They never contain a secret or a file's content.
@@ -68,7 +70,9 @@ impl PlannedAction {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct DeferredHost {
     pub host: String,
+    #[serde(rename = "cause")]
     pub kind: UnreachableKind,
+    #[serde(rename = "message")]
     pub why: String,
     pub steps: Vec<String>,
 }
@@ -77,6 +81,7 @@ pub struct DeferredHost {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct UnselectedChange {
     pub id: String,
+    #[serde(rename = "message")]
     pub why: String,
 }
 
@@ -122,9 +127,9 @@ impl PlanReport {
         let left_out = self.selection.as_ref().map_or(0, |selection| selection.unselected.len());
         let summary = json!({
             "type": "plan_summary",
-            "selected": self.actions.len(), "left_out": left_out,
+            "selected": self.actions.len(), "not_selected": left_out,
             "cluster": self.cluster,
-            "add": add, "change": change, "remove": remove, "later": later, "forget": forget,
+            "add": add, "change": change, "remove": remove, "known_after_apply": later, "forget": forget,
             "hosts": self.hosts,
             "unreachable": self.deferred.iter().map(|d| &d.host).collect::<Vec<_>>(),
             "refused": self.refusals,

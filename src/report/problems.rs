@@ -62,7 +62,7 @@ pub fn json(problem: &Problem) -> Value {
         "message": problem.message,
         "help": problem.help,
         "fix": fix,
-        "places": problem.labels.iter().map(label).collect::<Vec<_>>(),
+        "locations": problem.labels.iter().map(label).collect::<Vec<_>>(),
     })
 }
 
@@ -138,7 +138,7 @@ mod tests {
            ╰────
           help: make them equal
         "#);
-        assert_eq!(json(&problem)["places"][1]["line"], 2);
+        assert_eq!(json(&problem)["locations"][1]["line"], 2);
         let many = |count| text(&vec![problem.clone(); count], OutputStyle::default());
         assert!(many(23).ends_with("and 3 more\n\n"));
         assert!(many(50).ends_with("and at least 30 more\n\n"));

@@ -17,7 +17,7 @@ const MAX_NAMED_IDS: usize = 8;
 
 pub fn json(summary: &RunSummary) -> Value {
     let pairs = |list: &[(String, String)]| -> Vec<Value> {
-        list.iter().map(|(id, why)| json!({ "id": id, "why": why })).collect()
+        list.iter().map(|(id, why)| json!({ "id": id, "message": why })).collect()
     };
     let [added, changed, removed] = summary.counts();
     json!({
@@ -27,7 +27,7 @@ pub fn json(summary: &RunSummary) -> Value {
         "failed": pairs(&summary.failed),
         "skipped": pairs(&summary.skipped),
         "deferred": pairs(&summary.deferred),
-        "left": summary.unconverged,
+        "unconverged": summary.unconverged,
         "interrupted": summary.interrupted,
         "millis": summary.millis,
     })

@@ -21,6 +21,7 @@ pub struct ServiceStatus {
     pub host: String,
     /// The name of the systemd unit.
     pub unit: String,
+    #[serde(rename = "healthy")]
     pub health: Health,
     /// The phrase that follows the service's name in a sentence, such as `is failed`.
     pub state: String,

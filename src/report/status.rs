@@ -38,10 +38,13 @@ pub enum ClusterState {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct HostStatus {
     pub host: String,
+    #[serde(rename = "reachable")]
     pub answers: bool,
     /// The worst health of anything that runs on the host.
+    #[serde(rename = "healthy")]
     pub health: Health,
     /// The host that reported this host's health, if this host could not be queried directly.
+    #[serde(rename = "reported_by")]
     pub by: Option<String>,
     /// The host's cells in the status table, by column key. A cell is an empty string if its component does
     /// not run on the host.
@@ -69,16 +72,18 @@ pub struct ClusterStatus {
     /// The components and VIPs that clients cannot use at all, by their names in the inventory.
     pub outages: BTreeSet<&'static str>,
     /// The pending restarts and reloads, each as host, unit and action.
+    #[serde(skip)]
     pub debts: Vec<(String, String, String)>,
     /// Other pending actions, one sentence each.
     #[serde(skip)]
     pub owes: Vec<String>,
     /// The known problems, one sentence each.
-    pub troubles: Vec<String>,
+    pub problems: Vec<String>,
     /// The states that could not be determined, one sentence each.
     pub unknown: Vec<String>,
     pub unreachable: Vec<(String, String)>,
     /// The kind of failure for each unreachable host.
+    #[serde(rename = "unreachable_causes")]
     pub absence: BTreeMap<String, UnreachableKind>,
     /// A node on which a run holds the lock or has left a step running, with a description of that run.
     pub run_in_progress: Option<String>,
@@ -99,7 +104,7 @@ impl ClusterStatus {
         self.lines.extend(section.lines);
         self.owes.extend(section.pending_actions);
         self.values.extend(section.values);
-        self.troubles.extend(section.findings.problems);
+        self.problems.extend(section.findings.problems);
         self.unknown.extend(section.findings.unknown);
         self.outages.extend(section.outages);
     }
@@ -119,7 +124,7 @@ impl ClusterStatus {
                 service.state = format!("is not reachable on port {}", blocked.port);
             }
         }
-        self.troubles.extend(EndpointStatus::problems(&self.endpoints));
+        self.problems.extend(EndpointStatus::problems(&self.endpoints));
         if !self.endpoints.is_empty() {
             let (text, severity) = EndpointStatus::summary(&self.endpoints);
             self.lines.push(("ports", text, severity));
@@ -129,7 +134,7 @@ impl ClusterStatus {
     pub fn state(&self) -> ClusterState {
         if !self.outages.is_empty() {
             ClusterState::Down
-        } else if !self.troubles.is_empty() {
+        } else if !self.problems.is_empty() {
             ClusterState::Degraded
         } else if self.unknown.is_empty() && self.unreachable.is_empty() {
             ClusterState::Healthy
@@ -141,6 +146,11 @@ impl ClusterStatus {
     pub fn json(&self) -> Value {
         let mut record = tagged_json("status", self);
         record["state"] = json!(self.state());
+        let actions = self
+            .debts
+            .iter()
+            .map(|(host, unit, action)| json!({ "host": host, "unit": unit, "action": action }));
+        record["pending_actions"] = actions.collect();
         record
     }
 
@@ -203,14 +213,14 @@ impl ClusterStatus {
             );
             text.push_str(&indented(why));
         }
-        let (health, suffix) = match (self.troubles.is_empty(), self.unknown.is_empty()) {
+        let (health, suffix) = match (self.problems.is_empty(), self.unknown.is_empty()) {
             (false, _) => (paint.red("unhealthy"), ""),
             (true, false) => (paint.yellow("health unknown"), ""),
             (true, true) if self.unreachable.is_empty() => (paint.green("healthy"), "."),
             (true, true) => (paint.green("healthy"), ", but some nodes could not be checked."),
         };
         push_line(&mut text, &format!("\n{}: {health}{suffix}", self.cluster));
-        for problem in self.troubles.iter().chain(&self.unknown) {
+        for problem in self.problems.iter().chain(&self.unknown) {
             push_line(&mut text, &format!("  {}", sanitize_line(problem)));
         }
         if let Some(run) = &self.run_in_progress {
@@ -255,7 +265,7 @@ mod tests {
         ");
         assert_eq!(status.json()["members"][0]["holds_vip"], true);
         assert_eq!(status.json()["members"][1]["lag_bytes"], 2048);
-        status.troubles.push("node2 is on timeline 2".into());
+        status.problems.push("node2 is on timeline 2".into());
         assert!(status.text(OutputStyle::default()).ends_with("cold: unhealthy\n  node2 is on timeline 2\n"));
     }
 }

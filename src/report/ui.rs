@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use console::Term;
 use serde_json::{Value, json};
 
-use super::json_synonyms::with_synonyms;
 use super::sanitize::{escape_json_controls, sanitize_keeping_colors};
 use super::text::wrap_lines;
 use crate::base::printed_command::complete_commands;
@@ -129,7 +128,7 @@ impl Ui {
             let first = json!({ "type": "version", "version": JSON_VERSION, "hacluster": program });
             text = format!("{first}\n");
         }
-        self.write(&escape_json_controls(&format!("{text}{}\n", with_synonyms(value))))
+        self.write(&escape_json_controls(&format!("{text}{value}\n")))
     }
 
     /// Prints a note to standard error, except in quiet or JSON mode. Write errors are ignored.

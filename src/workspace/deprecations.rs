@@ -11,11 +11,7 @@ use super::Workspace;
 use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::base::problem::Problem;
 use crate::base::span::Source;
-use crate::inventory::Inventory;
-use crate::inventory::REMOVED_VARIABLES;
-use crate::inventory::alias::{
-    Aliases, Upgrade, VariableUse, deprecation_message, find_variable_uses, upgrade_playbook,
-};
+use crate::inventory::alias::{Aliases, Upgrade, VariableUse, deprecation_message, upgrade_playbook};
 use crate::plan::renames::Renames;
 use crate::plan::{Selection, matches_resource};
 use crate::project::options::SelectArgs;
@@ -50,7 +46,7 @@ pub(crate) fn print_for_files(ui: &Ui, workspace: &Workspace) {
     for warning in &warnings {
         print(ui, &warning.to_string());
     }
-    if warnings.iter().any(|warning| warning.help.is_some()) {
+    if !warnings.is_empty() {
         print(
             ui,
             static_message!(
@@ -60,44 +56,18 @@ pub(crate) fn print_for_files(ui: &Ui, workspace: &Workspace) {
     }
 }
 
-/// Prints the inventory's deprecation warnings after a failure. Translating an old inventory can disable a
-/// table, which may explain the error.
-pub(crate) fn print_on_error(ui: &Ui, inventory: &Inventory) {
-    for warning in inventory.deprecations() {
-        print(ui, &warning.to_string());
-    }
-}
-
 pub(crate) fn playbook_upgrade(source: &Arc<Source>) -> Upgrade {
     let (mut document, _) = DeTable::parse_recoverable(&source.text);
-    upgrade_playbook(document.get_mut(), source, Aliases::built_in())
-}
-
-/// Finds the deprecated variables in a template or playbook.
-pub(crate) fn variable_uses(text: &str, aliases: &Aliases) -> Vec<VariableUse> {
-    let removed = REMOVED_VARIABLES.iter().map(|(old, _)| ((*old).to_owned(), None));
-    let renamed =
-        aliases.variables().filter(|(old, _)| advice(old).is_none()).map(|(old, new)| (old, Some(new)));
-    find_variable_uses(text, &removed.chain(renamed).collect::<Vec<_>>())
-}
-
-fn advice(variable: &str) -> Option<&'static str> {
-    REMOVED_VARIABLES.iter().find(|(old, _)| *old == variable).map(|(_, advice)| *advice)
+    upgrade_playbook(document.get_mut(), source)
 }
 
 /// Returns one warning for each deprecated variable in a file, at its first use.
-pub(crate) fn variable_warnings(source: &Arc<Source>, aliases: &Aliases) -> Vec<Problem> {
-    let mut uses = variable_uses(&source.text, aliases);
+fn variable_warnings(source: &Arc<Source>, aliases: &Aliases) -> Vec<Problem> {
+    let mut uses = aliases.variable_uses(&source.text);
     let mut seen = std::collections::BTreeSet::new();
     uses.retain(|found| seen.insert(found.old.clone()));
     let warning = |VariableUse { span, old, new }| {
-        let warning = |message| Problem::error(source, "HAC-W126", span, message).warning();
-        match new {
-            Some(new) => {
-                warning(deprecation_message(&old, &new)).help(format!("run `{HACLUSTER} fmt --upgrade`"))
-            }
-            None => warning(format!("`{old}` is deprecated; {}", advice(&old).unwrap_or_default())),
-        }
+        Problem::error(source, "HAC-W126", span, deprecation_message(&old, &new)).warning()
     };
     uses.into_iter().map(warning).collect()
 }

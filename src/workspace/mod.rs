@@ -1,7 +1,7 @@
 //! The loaded configuration that a command starts from. Nothing here connects to a node.
 //!
 //! `Workspace` holds the inventory, playbooks, templates and secrets, and the resources expanded from them.
-//! `tolerant_load` builds it for commands that must work although part of the inventory is invalid.
+//! `tolerant_load` builds it for commands that must work although a local file is missing.
 //! Secrets are written only by `plan`, `apply` and the `secrets` commands.
 
 pub(crate) mod checks;
@@ -96,17 +96,16 @@ impl Workspace {
         globals: &Globals,
         secrets_access: SecretsAccess,
     ) -> Result<(Self, Vec<Problem>), Failure> {
-        Self::examine_skipping(globals, (secrets_access, SourceAccess::Read), &[])
+        Self::examine_with(globals, secrets_access, SourceAccess::Read)
     }
 
-    /// Like [`Workspace::examine`], but with the inventory tables and keys in `skipped` disabled.
-    pub(crate) fn examine_skipping(
+    fn examine_with(
         globals: &Globals,
-        (secrets_access, source_access): (SecretsAccess, SourceAccess),
-        skipped: &[&str],
+        secrets_access: SecretsAccess,
+        source_access: SourceAccess,
     ) -> Result<(Self, Vec<Problem>), Failure> {
         let (files, catalog, mut problems) = user_files::read_playbooks(globals)?;
-        let (inventory, inventory_problems) = inventory::examine_skipping(&globals.file, catalog, skipped);
+        let (inventory, inventory_problems) = inventory::examine(&globals.file, catalog);
         problems.extend(inventory_problems);
         let templates = user_files::resolve_dir(globals.templates.as_deref(), &globals.file, "templates")?;
         let playbooks = ok_or_record(playbook::read(&files), &mut problems);

@@ -1,7 +1,7 @@
 //! Notes and warnings about custom playbooks: overrides, patches, and playbooks that match no node.
 
 use super::Workspace;
-use super::checks::{namesakes, overrides};
+use super::checks::namesakes;
 use crate::base::problem::Problem;
 use crate::playbook::Playbook;
 
@@ -19,7 +19,7 @@ impl Workspace {
             problem.warning().help(help)
         };
         let warnings = self.inventory.warnings().iter().cloned().chain(unused.map(warning));
-        let warnings = warnings.chain(overrides::outdated_copies(self)).chain(self.missing_backup_warning());
+        let warnings = warnings.chain(self.missing_backup_warning());
         let warnings = warnings.chain(self.unused_secret_warnings());
         let warnings = warnings.chain(namesakes::warnings(&self.inventory, &self.playbooks));
         let warnings =

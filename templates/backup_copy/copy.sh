@@ -3,8 +3,6 @@
 set -eu
 files=/etc/pgbackrest/copy-$1
 work=$RUNTIME_DIRECTORY
-# The sourced file replaces this function, unless it comes from a user's copy of an earlier template.
-apply_retention() { pgbackrest "$@" expire; }
 # shellcheck source=/dev/null
 . "$files.sh"
 

@@ -45,8 +45,6 @@ class LockedRepository(Failure):
 class MissingRepository(Failure):
     """The server has responded, and has no repository."""
 
-    is_missing = True
-
 
 def error_of(status: int, stderr: str) -> Failure:
     message = "\n".join(stderr.strip().splitlines()[-6:]) or f"restic exited with {status}"

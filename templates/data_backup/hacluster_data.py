@@ -23,7 +23,7 @@ from typing import Any
 from data_loss import describe, has_lost_data
 from data_manifest import Manifest, compare, local_groups, local_users
 from data_paths import WORK_PREFIX, clear, has_data, move_contents, remove, work_path
-from data_repository import CACHE, QUERY_SECONDS, IncompleteSnapshot, Repository, Snapshot
+from data_repository import CACHE, QUERY_SECONDS, IncompleteSnapshot, MissingRepository, Repository, Snapshot
 
 from hacluster_node import Failure, Json, Result, execute, exit_on, file_lock, read_object, write_durably
 
@@ -417,8 +417,7 @@ class Store:
         try:
             return not self.latest_backups(self.repository.backups(PROBE_SECONDS), PROBE_SECONDS)
         except Failure as failure:
-            # A user's copy of an older data_repository.py has no class for this error.
-            return hasattr(failure, "is_missing")
+            return isinstance(failure, MissingRepository)
 
     def has_run(self) -> None:
         if not self.is_backup_running() and ("last_run" not in self.state() or self.has_lost_backups()):

@@ -1,11 +1,6 @@
-//! Compatibility tests with the input, output and stored data of earlier releases. Each release has
-//! its own directory.
+//! Tests of the two promises to the users of a release: its manual still works, and its stored data still opens.
 
-mod examples;
 mod history;
-mod json_fields;
-mod namesakes;
-mod offline;
+mod manual;
+mod releases;
 mod stored;
-mod inventories;
-mod overrides;

@@ -1,22 +1,23 @@
-//! Tests that files stored by earlier releases can still be read, and that their JSON fields still
-//! exist.
-//!
-//! The upgrade drills recorded these files on lab hosts. The `json-fields` drill checks the
-//! commands that need hosts.
+//! Tests that the files which each release stored still open. The upgrade drills recorded them on lab hosts.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use hacluster::plan::SavedPlan;
 use hacluster::plan::ledger::Ledger;
+use hacluster::plan::renames::Renames;
+use hacluster::playbook::expand::expand;
+use hacluster::playbook::render::Renderer;
+use hacluster::playbook::resource::Kind;
+use hacluster::{inventory, playbook};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::json_fields::{RELEASES, broken_fields};
-use crate::cli::{CliOutput, TestProject, decode_output};
+use super::history::released_files;
+use super::releases::RELEASES;
+use crate::cli::{CliOutput, TestProject, VALID_INVENTORY, decode_output};
 
-pub(super) fn fixture(release: &str, name: &str) -> String {
+fn fixture(release: &str, name: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(release).join(name);
     fs::read_to_string(path).unwrap()
 }
@@ -25,10 +26,6 @@ fn write_private(path: &Path, text: &str) {
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(path, text).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
-}
-
-fn workspace(release: &str) -> TestProject {
-    TestProject::new(&fixture(release, "cluster.toml"))
 }
 
 fn succeed(output: CliOutput) -> String {
@@ -50,7 +47,7 @@ fn secrets_files_yield_every_value() {
     for release in RELEASES {
         let stored: toml::Table = fixture(release, "stored-secrets.toml").parse().unwrap();
         for ending in ["toml", "age"] {
-            let workspace = workspace(release);
+            let workspace = TestProject::new(VALID_INVENTORY);
             let text = fixture(release, &format!("stored-secrets.{ending}"));
             write_private(&workspace.path().join(format!("secrets.{ending}")), &text);
             write_private(&workspace.path().join("key"), &fixture(release, "stored-secrets.key"));
@@ -64,24 +61,62 @@ fn secrets_files_yield_every_value() {
     }
 }
 
+fn stored_ledger(release: &str) -> Ledger {
+    Ledger::parse(Some(&format!("{}\n5a17", fixture(release, "ledger.json")))).unwrap()
+}
+
 #[test]
-fn ledgers_and_saved_plans_open_whole() {
+fn ledgers_open_whole() {
     for release in RELEASES {
-        let text = fixture(release, "ledger.json");
-        let stored: Value = serde_json::from_str(&text).unwrap();
-        let read = serde_json::to_value(Ledger::parse(Some(&format!("{text}\n5a17"))).unwrap()).unwrap();
-        for part in ["cluster", "resources", "owned", "inventory"] {
+        let stored: Value = serde_json::from_str(&fixture(release, "ledger.json")).unwrap();
+        let ledger = stored_ledger(release);
+        let read = serde_json::to_value(&ledger).unwrap();
+        for part in ["cluster", "resources", "inventory"] {
             assert_eq!(read[part], stored[part], "{release}: {part}");
         }
-        let plan = fixture(release, "saved.plan");
-        assert_eq!(SavedPlan::parse(&plan).unwrap().to_json(), plan, "{release}");
+        assert_eq!(ledger.owned.len(), stored["owned"].as_object().unwrap().len(), "{release}");
+        for (id, owned) in ledger.owned {
+            serde_json::from_value::<Kind>(owned.kind)
+                .unwrap_or_else(|error| panic!("{release} {id}: {error}"));
+        }
     }
+}
+
+/// A renamed resource that its ledger entry does not map to would be removed and created again.
+#[test]
+fn renames_orphan_nothing_in_a_ledger() {
+    for release in &RELEASES[1..] {
+        let inventory =
+            inventory::parse("cluster.toml", fixture(release, "cluster.toml").as_bytes()).unwrap();
+        let resources =
+            expand(&playbook::built_in().unwrap(), &inventory.context(), &Renderer::new(None, None)).unwrap();
+        let ledger = Renames::new(inventory.aliases(), &resources).upgrade_ledger(stored_ledger(release));
+        // A Python hook and a timer are removed on purpose.
+        let is_orphaned = |id: &&String| {
+            !["/etc/patroni/python", "patroni-wake-replica.timer"].iter().any(|name| id.contains(name))
+                && resources.iter().all(|one| one.id != **id)
+        };
+        assert_eq!(ledger.resources.keys().filter(is_orphaned).collect::<Vec<_>>(), [""; 0], "{release}");
+    }
+}
+
+/// `download-urls.txt` lists the downloads of the first release with lock files. A changed default version or URL
+/// would need another `pin` before the first `plan` after an upgrade.
+#[test]
+fn a_lock_file_still_pins_every_download() {
+    let (project, release) = (TestProject::new(""), RELEASES[2]);
+    let pin = |url: &str| format!("[file.{url:?}]\nsha256 = {:?}\nsource = {url:?}\n", "5a".repeat(32));
+    let pins: String = fixture(release, "download-urls.txt").lines().map(pin).collect();
+    fs::write(project.path().join("cluster.lock"), format!("version = 1\n{pins}")).unwrap();
+    let example = "inventories/three-nodes.toml";
+    fs::write(project.path().join("cluster.toml"), &released_files(release, &[example])[example]).unwrap();
+    succeed(project.run(&["validate"]));
 }
 
 #[test]
 fn journals_appear_in_the_history() {
     for release in RELEASES {
-        let (workspace, journal) = (workspace(release), fixture(release, "journal.jsonl"));
+        let (workspace, journal) = (TestProject::new(VALID_INVENTORY), fixture(release, "journal.jsonl"));
         write_private(&journal_path(&workspace, release), &journal);
         let started: Value = serde_json::from_str(journal.lines().next().unwrap()).unwrap();
         let history = succeed(workspace.run(&["--json", "history"]));
@@ -93,52 +128,18 @@ fn journals_appear_in_the_history() {
 
 #[test]
 fn a_journal_of_a_later_release_is_refused() {
-    let workspace = workspace(RELEASES[1]);
+    let workspace = TestProject::new(VALID_INVENTORY);
     write_private(&journal_path(&workspace, RELEASES[1]), "{\"version\":2,\"layout\":\"unknown\"}\n");
     for command in ["history", "rollback", "validate"] {
         let output = workspace.run(&["--json", command]);
         assert_eq!(output.code, 1, "{command}");
-        assert!(output.out.contains(r#""reason":"newer_format""#), "{command}: {}", output.out);
+        assert!(output.out.contains(r#""cause":"newer_format""#), "{command}: {}", output.out);
     }
-}
-
-#[test]
-fn json_fields_of_commands_without_hosts_keep_their_types() {
-    for release in RELEASES {
-        for command in [&["validate"][..], &["explain", "faults"]] {
-            let sample = fixture(release, &format!("json/{}.jsonl", command.join("-")));
-            let output = succeed(workspace(release).run(&[&["--json"], command].concat()));
-            assert_eq!(broken_fields(release, &sample, &output), [""; 0], "{release}: {command:?}");
-        }
-    }
-}
-
-#[test]
-fn json_fields_have_standard_names_and_types_too() {
-    let workspace = TestProject::new(crate::cli::VALID_INVENTORY);
-    let record = |command: &[&str], kind: &str| {
-        let output = succeed(workspace.run(&[&["--json"], command].concat()));
-        let mut records = output.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-        records.find(|record| record["type"] == kind).unwrap()
-    };
-    let voter = serde_json::json!({ "host": "node1", "votes": 1, "is_nas": false });
-    assert_eq!(record(&["validate"], "valid")["voters"][0], voter);
-    assert_eq!(record(&["explain", "postgres.port"], "key")["default_value"], 5432);
-    let loss = record(&["explain", "faults"], "loss");
-    assert!(loss["outcome"].is_string() && loss["outcome"] == loss["then"], "{loss}");
-}
-
-#[test]
-fn the_comparison_finds_lost_and_retyped_fields() {
-    let sample = r#"{"type":"a","lost":1,"list":[{"retyped":1}],"unknown":null}"#;
-    let output = r#"{"type":"a","added":1,"list":[{"retyped":"1"}],"unknown":1}"#;
-    let expected = [r#"a.list[].retyped was {"number"} and is {"string"}"#, "a.lost is missing"];
-    assert_eq!(broken_fields(RELEASES[1], sample, output), expected);
 }
 
 #[test]
 fn an_unknown_environment_variable_is_only_a_warning() {
-    let workspace = workspace(RELEASES[1]);
+    let workspace = TestProject::new(VALID_INVENTORY);
     let output =
         decode_output(workspace.command(&["validate"]).env("HACLUSTER_TEAM", "ops").output().unwrap());
     assert_eq!(output.code, 0, "{}", output.err);
@@ -147,7 +148,7 @@ fn an_unknown_environment_variable_is_only_a_warning() {
 
 #[test]
 fn the_version_names_the_commit_and_has_a_changelog_section() {
-    let version = succeed(workspace(RELEASES[1]).run(&["--version"]));
+    let version = succeed(TestProject::new(VALID_INVENTORY).run(&["--version"]));
     assert_eq!(
         version.trim_end(),
         format!("hacluster {} ({})", env!("CARGO_PKG_VERSION"), env!("BUILD_COMMIT"))

@@ -145,8 +145,7 @@ fn files_are_read_as_editors_save_them() {
     let text = service("    # Müller\n    ports: ['5432:1']");
     let utf16: Vec<u8> = [0xfeff].into_iter().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
     let latin1: Vec<u8> = text.chars().map(|c| u8::try_from(c).unwrap()).collect();
-    let loose =
-        service("    hostname:\tweb\n    ports: ['5432:1']#c\n    command: [\n    a, \"b\n  c\"\n  ]");
+    let loose = service("    hostname: web\n    ports: ['5432:1']\n    command: [\n    a, b\n    ]");
     let cluster = cluster(MAIN, "");
     for (bytes, location, cause) in [
         (
@@ -156,10 +155,10 @@ fn files_are_read_as_editors_save_them() {
         ),
         (text.replace('\n', "\r").into_bytes(), "E442 wiki/compose.yaml:5", "port 5432"),
         (loose.into_bytes(), "E442 wiki/compose.yaml:5", "port 5432"),
-        (format!("```yaml\n{text}```\n").into_bytes(), "E440 wiki/compose.yaml:1", "code fence"),
-        (text.replace("web:\n", "web:\u{a0}\n").into_bytes(), "E440 wiki/compose.yaml:2", "no-break space"),
-        (utf16, "E440 wiki/compose.yaml:1", "iconv -f utf-16le"),
-        (latin1, "E440 wiki/compose.yaml:4", "iconv -f latin1"),
+        (format!("```yaml\n{text}```\n").into_bytes(), "E440 wiki/compose.yaml:1", "invalid YAML"),
+        (text.replace("web:\n", "web:\u{a0}\n").into_bytes(), "E440 wiki/compose.yaml:3", "plain spaces"),
+        (utf16, "E440 wiki/compose.yaml:1", "not UTF-8"),
+        (latin1, "E440 wiki/compose.yaml:4", "not UTF-8"),
         (Vec::new(), "E440 wiki/compose.yaml:1", "no `services`"),
     ] {
         write(&cluster, MAIN, bytes);

@@ -42,7 +42,7 @@ fn problems(cluster: &TestProject) -> Vec<(String, String)> {
     let lines = json_lines(cluster, &["validate"]);
     assert!(!lines.is_empty());
     let describe = |problem: &Value| {
-        let (place, text) = (&problem["places"][0], |value: &Value| value.as_str().unwrap().to_owned());
+        let (place, text) = (&problem["locations"][0], |value: &Value| value.as_str().unwrap().to_owned());
         let location = format!("{} {}:{}", &text(&problem["code"])[4..], text(&place["file"]), place["line"]);
         (location, format!("{}; {}", text(&problem["message"]), text(&problem["help"])))
     };

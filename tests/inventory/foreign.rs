@@ -1,90 +1,37 @@
-//! Tests the hints for the keys of other tools with the cases in `cases/foreign.txt`.
-
-use std::fs;
-use std::path::Path;
+//! Tests of the keys and settings that users bring from other tools.
 
 use hacluster::inventory::{self, Catalog};
 use serde_json::{Value as Json, json};
 
-use super::fix::{apply, edits};
-use super::one_key::errors;
-use super::{format_problem, problems};
+use super::problems;
 use crate::cli::{TestProject, VALID_INVENTORY};
 
-fn read(path: &str) -> String {
-    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap()
-}
-
-/// Returns the hint of the only problem in `line`, after checking that its edit leaves no error.
-fn working_hint(context: &str, line: &str) -> Result<String, String> {
-    let start = if VALID_INVENTORY.contains(context) { "" } else { context };
-    let valid = format!("{VALID_INVENTORY}{start}");
-    let at = valid.rfind(context).unwrap() + context.len();
-    let text = format!("{}{line}\n{}", &valid[..at], &valid[at..]);
-    let result = inventory::parse("cluster.toml", text.as_bytes());
-    let all = problems(&result);
-    let is_relevant = |code: &str| code.starts_with("HAC-E") || ["HAC-W401", "HAC-W402"].contains(&code);
-    let found: Vec<_> = all.iter().filter(|problem| is_relevant(problem.code)).collect();
-    let [problem] = found[..] else {
-        return Err(all.iter().map(format_problem).collect::<String>() + "not one error");
-    };
-    let (help, edits) = (problem.help.clone().unwrap(), edits(problem));
-    if edits.is_empty() {
-        return Ok(format!("(no edit) {help}"));
+#[test]
+fn the_hint_names_our_key() {
+    for (header, line, expected) in [
+        ("[cluster]", "timeZone = 'Europe/Berlin'", "timezone"),
+        ("[network]", "iface = 'eth0'", "interface"),
+        ("[postgres]", "shared_buffers = '1GB'", "parameters.shared_buffers"),
+        ("name = \"node2\"", "ansible_user = 'admin'", "user"),
+    ] {
+        let text = VALID_INVENTORY.replacen(header, &format!("{header}\n{line}"), 1);
+        let result = inventory::parse("cluster.toml", text.as_bytes());
+        assert_eq!(problems(&result)[0].help, Some(format!("did you mean `{expected}`?")), "{line}");
     }
-    let left = errors("cluster.toml", &apply(&problem.source.text, &edits));
-    left.first().map_or(Ok(help.clone()), |error| Err(format!("{help} leads to {error}")))
 }
 
 #[test]
-fn each_hint_is_a_complete_replacement() {
-    let (cases, mut updated, mut wrong) = (read("tests/cases/foreign.txt"), String::new(), Vec::new());
-    let should_update = std::env::var("HACLUSTER_CASES").as_deref() == Ok("update");
-    let (mut context, mut count) = (String::new(), 0);
-    for row in cases.lines() {
-        let Some(case) = row.strip_prefix("  ") else {
-            context = row.replace("\\n", "\n") + "\n";
-            updated.push_str(&format!("{row}\n"));
-            continue;
-        };
-        let (line, expected) = case.split_once(" => ").unwrap_or((case, ""));
-        let found = working_hint(&context, &line.replace("\\n", "\n"));
-        match &found {
-            Ok(hint) if hint == expected || should_update => {}
-            Ok(other) | Err(other) => wrong.push(format!("{line} => {other}")),
-        }
-        updated.push_str(&format!("  {line} => {}\n", found.as_deref().unwrap_or(expected)));
-        count += 1;
-    }
-    if should_update {
-        fs::write(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases/foreign.txt"), updated).unwrap();
-    }
-    assert!(wrong.is_empty() && count > 80, "{count} cases:\n{}", wrong.join("\n"));
-}
-
-#[test]
-fn every_rule_names_an_existing_key() {
-    let (schema, rules) = (Catalog::built_in().schema(), read("src/inventory/foreign/rules.txt"));
-    let all: Vec<&str> = schema.tables().map(|(table, _)| table).collect();
-    let mut tables: Vec<&str> = Vec::new();
-    for line in rules.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        let Some((_, right)) = line.split_once(" => ") else {
-            tables = line.trim_matches(['[', ']']).split(' ').collect();
-            assert!(tables.iter().all(|table| all.contains(table) || ["*", "top"].contains(table)), "{line}");
-            continue;
-        };
-        let action = right.split(" // ").next().unwrap();
-        assert!(action != "remove" || right != action, "no reason: {line}");
-        let (own, action) = match action.strip_prefix('[').and_then(|rest| rest.split_once("] ")) {
-            Some((table, rest)) => (vec![table], rest),
-            None if tables == ["*"] => (all.clone(), action),
-            None => (tables.clone(), action),
-        };
-        for name in action.split(" or ") {
-            let is_key = own.iter().flat_map(|table| schema.keys(table)).any(|key| key.name == name);
-            let is_table = tables == ["top"] && all.contains(&name);
-            assert!(is_key || is_table || name == "remove", "{line}");
-        }
+fn every_foreign_name_leads_to_an_existing_key() {
+    let schema = Catalog::built_in().schema();
+    for line in include_str!("../../src/inventory/foreign_names.tsv").lines() {
+        let [tables, key, _] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let is_listed = |table: &str| tables == "*" || tables.split(' ').any(|one| one == table);
+        let mut keys = schema.tables().filter(|(table, _)| is_listed(table)).flat_map(|(_, keys)| keys);
+        assert!(
+            keys.any(|one| one.name == key)
+                || (tables == "top" && schema.tables().any(|(table, _)| table == key)),
+            "{line}"
+        );
     }
 }
 
@@ -114,7 +61,7 @@ fn a_problem_of_an_expanded_playbook_points_at_the_users_line() {
         let problem: Json =
             serde_json::from_str(output.out.lines().find(|line| line.contains(code)).unwrap()).unwrap();
         let line = text.lines().position(|line| line == expected).unwrap() + 1;
-        let place = &problem["places"][0];
+        let place = &problem["locations"][0];
         assert_eq!((&place["file"], &place["line"]), (&json!("cluster.toml"), &json!(line)), "{problem}");
     }
 }

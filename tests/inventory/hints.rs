@@ -74,8 +74,6 @@ fn hints_keep_what_the_user_meant() {
         ),
         ("[backup]\nhost = \"192.168.15.102\"\n", "host = \"node2\""),
         ("[redis]\nhosts = [\"192.168.15.103\"]\n", "hosts = [\"node3\"]"),
-        ("[postgres.parameters]\nrandom_page_cost = 1,5\n", "random_page_cost = 1.5"),
-        ("[redis]\nport = 6,380\n", "port = 6380"),
         ("[Redis]\nMaxmemory_Policy = \"NoEviction\"\n", "[redis]\nmaxmemory_policy = \"noeviction\""),
     ] {
         let (text, left) = follow_hints(errors(format!("{VALID_INVENTORY}{wrong}").as_bytes())).unwrap();
@@ -86,9 +84,6 @@ fn hints_keep_what_the_user_meant() {
 #[test]
 fn messages_name_the_cause() {
     let texts = [
-        format!("```toml\n{VALID_INVENTORY}```\n"),
-        format!("{VALID_INVENTORY}```\n"),
-        format!("{VALID_INVENTORY}[postgres.parameters]\nrandom_page_cost = 1,200\n"),
         VALID_INVENTORY.replace("\"cold\"", "\"冷藏\""),
         format!("{VALID_INVENTORY}[backup]\nhost = \"node1\"\nschedule = \"Sun 02:00\"\n"),
         format!("{VALID_INVENTORY}mode = \"session\"\n"),
@@ -102,18 +97,12 @@ fn messages_name_the_cause() {
         format!("{error}\n  {}\n", error.help.as_deref().unwrap())
     };
     insta::assert_snapshot!(texts.iter().map(shown).collect::<String>(), @r#"
-    cluster.toml:1:1: error[HAC-E001]: this line is a Markdown code fence, which is not TOML
-      remove every fence line, and any text outside the fences
-    cluster.toml:29:1: error[HAC-E001]: this line is a Markdown code fence, which is not TOML
-      remove every fence line, and any text outside the fences
-    cluster.toml:30:20: error[HAC-E001]: `random_page_cost` is 1,200; a TOML number cannot contain a comma
-      write random_page_cost = 1200, or 1.200 if the comma is a decimal point
     cluster.toml:2:8: error[HAC-E030]: `cluster.name` is "冷藏": character 1, `冷`, is not allowed
       allowed characters: a-z, 0-9 and -
     cluster.toml:31:1: error[HAC-E010]: unknown key `schedule` in [backup]
-      write full = "Sun 02:00"; `differential` schedules the backups in between
+      did you mean `full`?
     cluster.toml:29:1: error[HAC-E010]: unknown key `mode` in [timescaledb]
-      remove the line: [timescaledb] is always a separate server
+      do not just remove the line, which would change what is installed; run `fmt --upgrade` with hacluster 0.4.0
     cluster.toml:29:1: error[HAC-E010]: unknown key `maxmemory` in [timescaledb]
       remove the key, or use a valid one: enabled, hosts, version, port, database, owner, password, tls_san, metrics_port, parameters
     cluster.toml:29:2: error[HAC-E010]: unknown table `postgresql`

@@ -24,18 +24,14 @@ fn slips(value: &Value) -> Vec<String> {
         Value::Integer(number) => vec![format!("\"{number}\""), format!("{number}.0"), format!("[{number}]")],
         Value::Boolean(flag) => {
             let word = if *flag { "yes" } else { "no" };
-            vec![format!("\"{flag}\""), format!("\"{word}\""), word.to_owned(), u8::from(*flag).to_string()]
+            vec![format!("\"{flag}\""), format!("\"{word}\""), u8::from(*flag).to_string()]
         }
         Value::String(text) if !text.contains('\n') && !text.starts_with("secret://") => {
-            let bare = Some(text.clone()).filter(|text| text.parse::<Value>().is_err());
-            [format!("[{value}]"), format!("\"{text} \""), format!("“{text}”")]
-                .into_iter()
-                .chain(bare)
-                .collect()
+            vec![format!("[{value}]"), format!("\"{text} \"")]
         }
         Value::Array(items) => match &items[..] {
             [Value::String(text)] => {
-                vec![items[0].to_string(), format!("[{text}]"), format!("[\" {text}\"]")]
+                vec![items[0].to_string(), format!("[\" {text}\"]")]
             }
             _ => Vec::new(),
         },

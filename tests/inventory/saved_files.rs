@@ -25,7 +25,7 @@ const READABLE: [Save; 5] = [
 
 /// Formats that TOML forbids, each with a part of the error message.
 const REFUSED: [(Save, &str); 3] = [
-    (|text| format!("\u{feff}{}", crlf(text)).encode_utf16().flat_map(u16::to_le_bytes).collect(), "UTF-16"),
+    (|text| format!("\u{feff}{}", crlf(text)).encode_utf16().flat_map(u16::to_le_bytes).collect(), "UTF-8"),
     (|text| text.replace('\n', "\r").into(), "carriage return"),
     (|text| [b"# M\xfcller\n", text.as_bytes()].concat(), "UTF-8"),
 ];

@@ -80,7 +80,7 @@ fn a_missing_template_is_reported_at_the_key_that_names_it() {
     let problem: Json =
         serde_json::from_str(output.out.lines().find(|line| line.contains("E089")).unwrap()).unwrap();
     assert_eq!(
-        (&problem["places"][0]["file"], &problem["fix"]["text"]),
+        (&problem["locations"][0]["file"], &problem["fix"]["text"]),
         (&json!("cluster.toml"), &json!("\"shop.yaml\""))
     );
 }

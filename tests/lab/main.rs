@@ -37,8 +37,8 @@ mod https_load;
 mod inserter;
 mod internet;
 mod invariant_monitor;
-#[path = "../compat/json_fields.rs"]
-mod json_fields;
+#[path = "../compat/releases.rs"]
+mod releases;
 mod kubernetes;
 mod lab;
 mod lock_contention;

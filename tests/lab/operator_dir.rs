@@ -133,6 +133,16 @@ impl OperatorDir {
         result.map_err(|e| format!("{}: {e}", path.display())).map(|()| path)
     }
 
+    /// Writes an edited copy of the built-in playbook or template `name`, and marks it as current.
+    pub fn write_copy(&self, name: &str, text: &str) -> Result<PathBuf> {
+        let marker = hacluster::inventory::origin::current_marker(name).ok_or("not a built-in file")?;
+        fs::create_dir_all(self.path(name).with_file_name("")).map_err(|error| error.to_string())?;
+        if name.starts_with("templates/") {
+            return self.write(name, &format!("{{# {marker} #}}\n{text}"));
+        }
+        self.write(name, &text.replacen("[playbook]\n", &format!("[playbook]\n{marker}\n"), 1))
+    }
+
     /// Replaces `from` with `to` in `cluster.toml`. Fails unless `from` occurs exactly once.
     pub fn edit(&self, from: &str, to: &str) -> Result {
         let text = read(&self.path("cluster.toml"))?;

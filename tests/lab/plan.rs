@@ -107,15 +107,15 @@ fn into_batches(drills: Vec<Drill>, request: &Request, backlog: &Backlog, lab_co
 /// Checks the order in which a run with a time limit takes the drills, with and without a commit.
 pub fn self_test(all: &[Drill]) -> Result {
     let drills =
-        select(all, &["second-apply", "drift-file", "drift-unit", "json-fields", "year"].map(String::from));
+        select(all, &["second-apply", "drift-file", "drift-unit", "diagnostics", "year"].map(String::from));
     let results = [
         ("second-apply", Verdict::Passed, "new", "2027-01-02T10:00Z"),
         ("drift-file", Verdict::Passed, "old", "2027-01-01T10:00Z"),
         ("year", Verdict::Failed, "new", "2027-01-02T11:00Z"),
-        ("json-fields", Verdict::Passed, "new", "2027-01-02T09:00Z"),
+        ("diagnostics", Verdict::Passed, "new", "2027-01-02T09:00Z"),
     ];
     let cases = [
-        (None, "year drift-unit drift-file json-fields second-apply"),
+        (None, "year drift-unit drift-file diagnostics second-apply"),
         (Some(&["new"][..]), "year drift-file drift-unit"),
     ];
     for (recent, expected) in cases {

@@ -285,6 +285,23 @@ fn a_migrated_image_has_no_migration_on_any_runtime() {
 }
 
 #[test]
+fn a_migration_is_guarded_on_every_runtime() {
+    for runtime in [DOCKER, NOMAD, KUBERNETES] {
+        let cluster = cluster(runtime, "database = 'web'\nmigrate = ['m']");
+        let migration = cluster.resources.iter().find(|resource| resource.step == "migration").unwrap();
+        let step = serde_json::to_string(&migration.kind).unwrap();
+        assert!(
+            step.contains(r#""/usr/local/sbin/hacluster-guard-migration /etc/hacluster/migration-web.json "#),
+            "{step}"
+        );
+        for host in &migration.hosts {
+            let login = cluster.file_text(&format!("{host}/file:/etc/hacluster/migration-web.json"));
+            assert!(login.contains("postgresql://web:") && login.contains("BEGIN CERTIFICATE"), "{runtime}");
+        }
+    }
+}
+
+#[test]
 fn a_migration_holds_back_only_the_applications_of_its_database() {
     let worker = |name, database| {
         format!("[[app]]\nname = '{name}'\nimage = 'a/{name}:1'\nworker = true\ndatabase = '{database}'\n")

@@ -141,11 +141,8 @@ fn the_edge_can_admit_only_its_cdn() {
     for (proxy, program) in proxies() {
         let keys = format!("proxy = '{proxy}'\ntrusted_proxies = {:?}", trusted_proxies());
         let cluster = cluster_of("cdn.toml", &format!("[edge]\n{keys}\ntrusted_proxies_only = true"));
-        let step =
-            cluster.resources.iter().find(|resource| resource.step == "refuses-direct-clients").unwrap();
-        let (check, _) = step.kind.manage().guard().unwrap();
         let directory = edge_files(&cluster);
-        run_isolated("python3", "check_cdn.py", &[directory.path().to_str().unwrap(), &program, check]);
+        run_isolated("python3", "check_cdn.py", &[directory.path().to_str().unwrap(), &program]);
     }
 }
 

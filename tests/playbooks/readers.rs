@@ -1,6 +1,6 @@
 //! Parsers that read rendered files as their services do. They share no code with the filters.
 
-use saphyr_parser::{Event, Parser, ScalarStyle};
+use granit_parser::{Event, Parser, ScalarStyle};
 
 /// A placeholder for text that a service would interpret, such as a shell variable.
 const INTERPRETED: char = '\0';
@@ -42,7 +42,9 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
                 |value: String| if value.starts_with("# Managed") { yaml(&value) } else { vec![value] };
             yaml(text).into_iter().flat_map(inner).collect()
         }
-        _ if ["yaml", "yml", "json"].contains(&extension) || template == "pihole/login.j2" => yaml(text),
+        // JSON allows these characters unescaped, and YAML does not.
+        _ if extension == "json" => yaml(&text.replace('\u{fffe}', "\\ufffe").replace('\u{ffff}', "\\uffff")),
+        _ if ["yaml", "yml"].contains(&extension) || template == "pihole/login.j2" => yaml(text),
         _ if template == "sh" || text.starts_with("#!/bin/") => by_line(shell_words),
         // Any other format is safe only for values without special characters.
         _ => by_line(|line| split(line, " \t\"'\\`$%#;{}()<>|&!?=,")),
@@ -79,12 +81,14 @@ fn ini(line: &str) -> Vec<String> {
 fn yaml(text: &str) -> Vec<String> {
     let mut values = Vec::new();
     for event in Parser::new_from_str(text) {
-        let Event::Scalar(value, style, ..) = event.unwrap_or_else(|error| panic!("{error}:\n{text}")).0
+        let Event::Scalar { value, style, .. } = event.unwrap_or_else(|error| panic!("{error}:\n{text}")).0
         else {
             continue;
         };
-        let decoded =
-            data_encoding::BASE64.decode(value.as_bytes()).ok().filter(|_| style == ScalarStyle::Plain);
+        let decoded = data_encoding::BASE64
+            .decode(value.as_bytes())
+            .ok()
+            .filter(|_| matches!(style, ScalarStyle::Plain { .. }));
         match decoded.and_then(|bytes| String::from_utf8(bytes).ok()) {
             Some(url) if url.starts_with("postgres://") => {
                 values.extend(split(&url, ":/@?#").iter().map(|part| percent_decode(part)));

@@ -25,7 +25,11 @@ create_project() {
         '[network]' 'subnet = "192.0.2.0/24"' 'gateway = "192.0.2.1"' \
         '[etcd]' 'enabled = false' '[postgres]' 'enabled = false' \
         '[[node]]' 'name = "node1"' 'address = "192.0.2.11"' 'ssh_host = "127.0.0.1"' \
-        '[ssh]' 'known_hosts = "known_hosts"' 'connect_timeout = "60s"' "$@" >cluster.toml
+        '[ssh]' 'known_hosts = "known_hosts"' 'connect_timeout = "60s"' >cluster.toml
+    local marker
+    marker=$({ hacluster --json -f cluster.toml validate || :; } | jq -r '.help // empty' | grep -o 'based_on = [^ ]*')
+    sed -i "1a $marker" playbooks/base.toml
+    printf '%s\n' "$@" >>cluster.toml
 }
 
 trust_node() {

@@ -38,10 +38,7 @@ use crate::workspace::Workspace;
 
 /// The resources that are applied only after the old Patroni has stopped, because they conflict with it or
 /// affect its etcd.
-///
-/// The assertion is listed twice, because a playbook copied from an earlier release uses its former name.
-const DEFERRED_RESOURCES: [&str; 3] =
-    ["assert:no-unmanaged-patroni", "assert:no other Patroni", "unit:etcd.service"];
+const DEFERRED_RESOURCES: [&str; 2] = ["assert:no-unmanaged-patroni", "unit:etcd.service"];
 /// The step that overwrites the old Patroni's configuration.
 const SETTINGS_STEP: &str = "patroni/settings";
 /// The step that starts the new Patroni.

@@ -180,13 +180,7 @@ fn migration_edit(
         let location = inventory.written(&app.path_of(key))?.resolved();
         Arc::ptr_eq(&location.source, inventory.source()).then_some(location.span)
     };
-    // A user's copy of the playbook may lack the key.
-    let image = app
-        .values
-        .get(KEY)
-        .and(image)
-        .filter(|_| !app.texts("migrate").is_empty())
-        .map(toml_edit::Value::from);
+    let image = image.filter(|_| !app.texts("migrate").is_empty()).map(toml_edit::Value::from);
     let has_own_line = |value: &Range<usize>| {
         let line = line_of(text, value.start);
         let rest = text[value.end..line.end.max(value.end)].trim();

@@ -31,7 +31,7 @@ const VERIFY: &str = "verify";
 pub(crate) fn verify(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, Failure> {
     let results = block_on(run_maintenance(ui, workspace, names, VERIFY))??;
     for MaintenanceResult { name, messages } in &results {
-        ui.json(&json!({ "type": "verified", "name": name, "wrong": messages }))?;
+        ui.json(&json!({ "type": "verified", "name": name, "errors": messages }))?;
         let success = format!("{name}: all backups passed verification\n");
         let problems = || messages.iter().map(|problem| format!("{name}: {problem}\n")).collect();
         ui.print(&if messages.is_empty() { success } else { problems() })?;

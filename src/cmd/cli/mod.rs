@@ -3,7 +3,7 @@
 //! [`upgrade_arguments`] first translates deprecated and Terraform-style spellings, and [`Cli::read`]
 //! then parses the result. Each command declares its own arguments, whose doc comments are its help text.
 
-mod aliases;
+mod single_dash;
 mod help;
 mod parse;
 pub(super) mod completions;
@@ -61,8 +61,8 @@ use crate::cmd::status::args::StatusArgs;
 use crate::cmd::upgrade::UpgradeArgs;
 use crate::cmd::validate::ValidateArgs;
 use crate::project::options::Globals;
-pub use aliases::upgrade_arguments;
 pub use parse::is_json_requested;
+pub use single_dash::add_second_dashes;
 
 /// Provision and operate a highly available cluster over SSH.
 ///

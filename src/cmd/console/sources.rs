@@ -131,7 +131,7 @@ async fn watch_status(cluster: &Cluster, globals: &Globals, board: &Board) -> io
             parse_record(&timeout(TIMEOUT, lines.next_line()).await??.ok_or(io::ErrorKind::UnexpectedEof)?)?;
         let Some(members) = status["members"].as_array() else { continue };
         // Another member can report a node as healthy that only this machine cannot reach.
-        let lost = members.iter().filter(|member| member["answers"] == false && member["health"] != "well");
+        let lost = members.iter().filter(|member| member["reachable"] == false && member["healthy"] != true);
         let lost: Vec<&str> = lost.filter_map(|member| member["host"].as_str()).collect();
         let describe = |host: &crate::inventory::Host| {
             let effects = effects_of_next_loss(&cluster.inventory, &lost, &host.name);

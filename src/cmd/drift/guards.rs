@@ -5,25 +5,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use data_encoding::HEXLOWER;
-use sha2::{Digest as _, Sha256};
-
 use crate::connection::connect;
 use crate::exec::{EventSink, HostResults};
 use crate::facts::Needs;
 use crate::facts::group_member::GroupMember;
 use crate::health::services;
 use crate::plan::ObservedState;
-use crate::playbook::StepKind;
 use crate::playbook::expand::{Resource, needs};
 use crate::playbook::resource::{Kind, LiveQuery};
 use crate::report::error::Failure;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
 use crate::workspace::checks::overrides::original_resources;
-
-/// The SHA-256 of each check that a released playbook had and today's does not, before rendering.
-const FORMER_CHECKS: &str = include_str!("former_checks.txt");
 
 /// The commands that may run outside the sandbox.
 struct TrustedCommands {
@@ -40,32 +33,12 @@ impl TrustedCommands {
             built_in.extend(service_commands(&original.kind));
             built_in.extend(original.group_member().map(GroupMember::probe_script));
         }
-        for playbook in
-            workspace.playbooks.iter().filter(|one| !one.source.is_built_in || !one.patches.is_empty())
-        {
-            for step in playbook.steps() {
-                let StepKind::One(written) = &step.kind else { continue };
-                let is_of_step = |one: &&Resource| one.playbook == playbook.name && one.step == step.name;
-                for (index, _) in
-                    service_commands(written).iter().enumerate().filter(|(_, text)| was_built_in(text))
-                {
-                    let resources = workspace.resources.iter().filter(is_of_step);
-                    built_in.extend(
-                        resources.filter_map(|one| service_commands(&one.kind).into_iter().nth(index)),
-                    );
-                }
-            }
-        }
         Self { includes_all, built_in }
     }
 
     fn contains(&self, resource: &Resource, command: &str) -> bool {
         self.includes_all || resource.location.source.is_built_in || self.built_in.contains(command)
     }
-}
-
-fn was_built_in(template: &str) -> bool {
-    FORMER_CHECKS.contains(&HEXLOWER.encode(&Sha256::digest(template)))
 }
 
 /// Returns the commands of a step that cannot run in the sandbox, because they query a service.

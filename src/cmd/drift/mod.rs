@@ -188,7 +188,7 @@ fn check(
     if selection.is_everything() {
         let status = health::complete_status(&workspace, &observed, endpoints);
         report.unreadable.extend(health::timed_out_checks(&observed, &status).map(timed_out_finding));
-        report.unhealthy = status.troubles;
+        report.unhealthy = status.problems;
     }
     report.seconds = start.elapsed().as_secs_f64();
     Ok(DriftCheckOutcome::Report(Box::new(report)))

@@ -14,16 +14,16 @@ use super::{crontab, metrics, notify};
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::drift::args::TimerArgs;
 use crate::project::options::Globals;
+use crate::project::user_files;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::text::pluralize;
 use crate::report::ui::Ui;
-use crate::workspace::tolerant_load;
 
 const UNITS: &str = "/etc/systemd/system";
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 pub(crate) fn install(ui: &Ui, globals: &Globals, args: &TimerArgs) -> Result<Exit, Failure> {
-    let cluster = tolerant_load::inventory(ui, globals)?.cluster.name.to_string();
+    let cluster = user_files::inventory(globals)?.cluster.name.to_string();
     let job = Job::new(globals, args)?;
     args.metrics.as_deref().map_or(Ok(()), metrics::prepare)?;
     if Path::new("/run/systemd/system").is_dir() && Path::new(UNITS).is_dir() && is_root() {

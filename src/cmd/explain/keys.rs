@@ -36,8 +36,9 @@ pub(crate) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> R
     for (table, key) in found {
         let path = key_path(table, key);
         let default = schema.default_of(&path);
-        ui.json(&json!({ "type": "key", "key": path, "rule": key.doc, "needs": key.expects,
-            "required": key.required, "default": default }))?;
+        let value = default.as_deref().and_then(|text| text.parse::<serde_json::Value>().ok());
+        ui.json(&json!({ "type": "key", "key": path, "description": key.doc, "expects": key.expects,
+            "required": key.required, "default_value": value }))?;
         let default = match (default, key.required) {
             (Some(default), _) => format!("; default: {default}"),
             (None, true) => "; required".to_owned(),

@@ -32,7 +32,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit
         return keys::explain_key_or_table(ui, globals, word);
     }
     if let Topic::Code(code, rule) = args.topic {
-        ui.json(&json!({ "type": "code", "code": code, "rule": rule }))?;
+        ui.json(&json!({ "type": "code", "code": code, "description": rule }))?;
         ui.print(&format!("{code}: {rule}\n"))?;
         return Ok(Exit::Clean);
     }
@@ -138,7 +138,7 @@ mod tests {
             let outcomes = outcomes_without(&workspace.inventory, &hosts);
             let rows = HostLossReport { faults: &faults, hosts: hosts.clone(), outcomes }.json();
             let outcome_of =
-                |what: &str| rows.iter().find(|row| row["what"] == what).unwrap()["then"].clone();
+                |what: &str| rows.iter().find(|row| row["subject"] == what).unwrap()["outcome"].clone();
             assert_eq!(outcome_of("PostgreSQL") == "tolerated: writes continue", left >= 3, "{hosts:?}");
             assert_eq!(
                 outcome_of("timescaledb") == "nothing changes",

@@ -80,7 +80,7 @@ fn graph_to_json(graph: &Graph, resources: &[Resource], components: &[ComponentS
     let node = |node: &NodeIndex| json!({ "id": node.index(), "label": graph.label(*node, resources) });
     let edge = |edge: EdgeReference<'_, Shared<Edge>>| {
         let Edge { why, is_soft: soft, .. } = **edge.weight();
-        json!({ "from": edge.source().index(), "to": edge.target().index(), "why": why, "soft": soft })
+        json!({ "from": edge.source().index(), "to": edge.target().index(), "reason": why, "soft": soft })
     };
     let edges: Vec<Value> = graph.dag.edge_references().map(edge).collect();
     let nodes: Vec<Value> = graph.order.iter().map(node).collect();

@@ -81,7 +81,7 @@ pub(super) fn trust(ui: &Ui, workspace: &Workspace, args: &TrustArgs) -> Result<
 
 fn print_unreachable(ui: &Ui, hosts: &BTreeMap<String, Unreachable>) -> Result<(), Failure> {
     for (host, Unreachable { kind, why }) in hosts {
-        ui.json(&json!({ "type": "unreachable", "host": host, "kind": kind, "why": why }))?;
+        ui.json(&json!({ "type": "unreachable", "host": host, "cause": kind, "message": why }))?;
         if !ui.is_json() {
             ui.print_error(why);
         }

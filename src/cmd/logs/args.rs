@@ -70,7 +70,7 @@ impl LogOptions {
 
 /// Parses a time. A duration counts back from now, a date means midnight, and a time of day means today.
 pub(crate) fn parse_time(text: &str) -> Result<TargetTime, String> {
-    let relative = duration::parse(text).map(|_| format!("{text} ago"));
+    let relative = duration::simplify(text).map(|length| format!("{length} ago"));
     let mut forms =
         relative.into_iter().chain([text.to_owned(), format!("{text} 00:00"), format!("today {text}")]);
     // A bare number would be read as an hour, but other flags count it in seconds.

@@ -173,7 +173,7 @@ impl Timeline<'_> {
         match &page {
             Ok(_) if had_failed => self.ui.note(&format!("reconnected to {host}")),
             Err(why) if !had_failed => {
-                self.ui.json(&json!({ "type": "unreachable", "host": host, "why": why }))?;
+                self.ui.json(&json!({ "type": "unreachable", "host": host, "message": why }))?;
                 self.ui.print_error(&format!("warning: cannot read the journal of {host}: {why}"));
             }
             _ => {}

@@ -114,7 +114,7 @@ fn check_access(
                 .hint(&error.why)
                 .hint(format!("nothing was changed; try again when {host} is back")));
         }
-        ui.json(&json!({ "type": "unreachable", "host": host, "why": error.why }))?;
+        ui.json(&json!({ "type": "unreachable", "host": host, "message": error.why }))?;
         ui.print_error(&format!("warning: {}", error.why));
     }
     match &workspace.secrets {

@@ -53,7 +53,7 @@ impl Rollout<'_> {
                 failure.hint(format!("the run stopped at {name}; fix the cause, then {}", resume_hint()))
             })?;
         }
-        for problem in self.outage.observe().await?.status.troubles {
+        for problem in self.outage.observe().await?.status.problems {
             ui.print_error(&format!("warning: {problem}"));
         }
         ui.print_success(&format!("Patched {}.\n", pluralize(plans.len(), "node")))?;

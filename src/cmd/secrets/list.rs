@@ -25,7 +25,7 @@ pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets) -> Result<(), Failure> {
     let rows = rows(loaded);
     for row in &rows {
         ui.json(&json!({
-            "type": "secret", "name": row.name, "kind": row.kind, "used": row.uses, "kept": row.is_stored,
+            "type": "secret", "name": row.name, "kind": row.kind, "used": row.uses, "stored": row.is_stored,
             "source": row.source,
         }))?;
     }

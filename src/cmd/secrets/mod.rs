@@ -36,7 +36,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
         SecretsCommand::Recover { allow_missing } => return recover::run(ui, globals, *allow_missing),
         _ => {}
     }
-    let loaded = LoadedSecrets::open(ui, globals, command)?;
+    let loaded = LoadedSecrets::open(globals, command)?;
     match command {
         SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => {
             list::run(ui, &loaded)?;
@@ -59,9 +59,9 @@ struct LoadedSecrets {
 }
 
 impl LoadedSecrets {
-    fn open(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Self, Failure> {
+    fn open(globals: &Globals, command: &SecretsCommand) -> Result<Self, Failure> {
         let is_for_writing = !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. });
-        let inventory = crate::workspace::tolerant_load::inventory(ui, globals)?;
+        let inventory = crate::project::user_files::inventory(globals)?;
         let store = secrets_access::secrets_store(globals, &inventory);
         let guard = if is_for_writing { Some(store.lock()?) } else { None };
         let secrets = match (store.load()?, command) {

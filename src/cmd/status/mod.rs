@@ -46,7 +46,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool, watch: Option<u32>) -> 
 /// Returns the exit status and the text to print. With `--quiet`, the text is empty for a healthy
 /// cluster.
 pub(super) fn exit_and_text(ui: &Ui, status: &ClusterStatus, reached: Exit) -> (Exit, String) {
-    let health = if status.troubles.is_empty() { Exit::Clean } else { Exit::Differs };
+    let health = if status.problems.is_empty() { Exit::Clean } else { Exit::Differs };
     let known = if status.unknown.is_empty() { Exit::Clean } else { Exit::Unreachable };
     let exit = health.max(known).max(reached);
     let is_suppressed = exit == Exit::Clean && ui.is_quiet();

@@ -255,14 +255,3 @@ async fn a_copied_playbook_is_trusted_only_for_its_unchanged_commands() {
         }
     }
 }
-
-#[test]
-fn a_check_of_a_released_playbook_stays_trusted() {
-    let released = "cmp -s /etc/pgbouncer/userlist.txt /var/lib/hacluster/pgbouncer-userlist.txt";
-    for (check, is_trusted) in [(released, true), ("cmp -s /a /b", false)] {
-        let project = TestProject::new().with_secrets();
-        project.edit_playbook("\"test -e /x\"", &format!("{check:?}, sandboxed = false"));
-        let needs = crate::cmd::drift::guards::safe_needs(&project.workspace(), false);
-        assert_eq!(needs["n1"].checks.contains(check), is_trusted);
-    }
-}

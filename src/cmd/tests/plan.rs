@@ -175,7 +175,7 @@ async fn a_selection_is_counted_and_the_rest_is_deferred() {
     1 of 4 changes selected (--target package:curl --on n1), 3 deferred.
     Plan: 1 to add, 0 to change, 0 to remove. (0.4 s, 2 nodes)
     ");
-    assert_eq!((&summary["selected"], &summary["left_out"]), (&1.into(), &3.into()));
+    assert_eq!((&summary["selected"], &summary["not_selected"]), (&1.into(), &3.into()));
     insta::assert_snapshot!(plan_selection("unit:router", "", false).await.0, @"
     playbook base comes from playbooks/base.toml.
 

@@ -177,7 +177,7 @@ fn quiet_status_prints_only_problems() {
 fn each_problem_is_reported() {
     let workspace = three_node_workspace();
     let problems = |change: fn(&mut FactsByHost, &mut UnreachableHosts)| {
-        build_status(&workspace, &observed(change)).troubles.join("; ")
+        build_status(&workspace, &observed(change)).problems.join("; ")
     };
     let both = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
         all.insert("n2".into(), healthy_facts("n2", true));
@@ -232,9 +232,9 @@ fn service_is_healthy_if_it_runs_and_passes_its_check() {
             .find(|line| line.starts_with("redis"))
             .unwrap()
             .to_owned();
-        let troubles: Vec<String> = status.troubles.into_iter().filter(|t| t.contains("redis")).collect();
+        let problems: Vec<String> = status.problems.into_iter().filter(|t| t.contains("redis")).collect();
         assert!(!status.unknown.iter().any(|unknown| unknown.contains("redis")), "{:?}", status.unknown);
-        format!("{line} | {}", troubles.join("; "))
+        format!("{line} | {}", problems.join("; "))
     };
     insta::assert_snapshot!(redis_status("active", 0), @"redis           1 of 2 healthy: n2 could not be checked |");
     insta::assert_snapshot!(redis_status("active", 1), @"redis           0 of 2 healthy | redis-server.service on n1 is running but fails its health check");

@@ -111,7 +111,7 @@ fn healthy_cluster_shows_nodes_vip_and_certificate() {
 
 /// Returns the problems and the undetermined states that a status lists, each joined into one string.
 fn problems_and_unknowns(status: &ClusterStatus) -> [String; 2] {
-    [status.troubles.join("; "), status.unknown.join("; ")]
+    [status.problems.join("; "), status.unknown.join("; ")]
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn nodes_that_are_not_ready_are_named() {
 #[test]
 fn missing_facts_are_reported_as_unknown() {
     let status = cluster_status("dns01", &[], |kubernetes, _| *kubernetes = KubernetesFact::default());
-    assert_eq!(status.troubles, [""; 0]);
+    assert_eq!(status.problems, [""; 0]);
     insta::assert_snapshot!(status.unknown.join("\n"), @"
     the readiness of Kubernetes node n4 is unknown
     the holder of the VIP 10.0.0.100 is unknown
@@ -244,9 +244,9 @@ fn k3s_certificates_are_a_warning_and_then_a_problem() {
     let text = |days: u64| status_with(days).text(OutputStyle::default());
     assert!(text(200).contains("valid until 2027-07-09"), "{}", text(200));
     assert!(text(100).contains("on n1 expires on 2027-03-31"), "{}", text(100));
-    assert_eq!(status_with(100).troubles, [""; 0]);
+    assert_eq!(status_with(100).problems, [""; 0]);
     let urgent = status_with(10);
-    assert_eq!(urgent.troubles.len(), 4, "{:?}", urgent.troubles);
-    assert!(urgent.troubles[3].contains("systemctl restart k3s-agent"), "{:?}", urgent.troubles);
+    assert_eq!(urgent.problems.len(), 4, "{:?}", urgent.problems);
+    assert!(urgent.problems[3].contains("systemctl restart k3s-agent"), "{:?}", urgent.problems);
     assert_eq!(urgent.json()["k3s_certificates"][0]["days_left"], 10);
 }

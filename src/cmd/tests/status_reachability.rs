@@ -134,11 +134,11 @@ async fn a_blocked_port_is_reported_with_its_cause() {
     let replica = |_: &str, address: &str| address == "10.0.0.13";
     let status = status_with("0.0.0.0:5432", replica).await;
     assert_eq!(
-        status.troubles,
+        status.problems,
         ["other nodes cannot connect to n3 on port 5432 (postgres): blocked by ufw on n3"]
     );
     let record = status.json();
-    assert_eq!([&record["state"], &record["members"][2]["health"]], ["degraded", "broken"]);
+    assert_eq!((&record["state"], &record["members"][2]["healthy"]), (&"degraded".into(), &false.into()));
     assert_eq!(record["endpoints"][3]["blocked_by"], json!(["ufw"]));
     assert!(status_with("127.0.0.1:5432", replica).await.endpoints[3].loopback_only);
     let primary = status_with("0.0.0.0:5432", |_, address| address == "10.0.0.11").await.json();
@@ -153,7 +153,7 @@ async fn a_failure_that_is_not_the_fault_of_the_target_is_no_problem() {
         (4, &json!("healthy"))
     );
     let stopped_in_the_meantime = status_with("0.0.0.0:22", |_, address| address == "10.0.0.13").await;
-    assert_eq!(stopped_in_the_meantime.troubles, [""; 0]);
+    assert_eq!(stopped_in_the_meantime.problems, [""; 0]);
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn cluster_with_roles(config: &Value, roles: &[&str]) -> ObservedState {
 /// Returns the problem that `status` reports about synchronous standbys.
 fn synchronous_problem(config: &Value, roles: &[&str]) -> Option<String> {
     build_status(&three_node_workspace(), &cluster_with_roles(config, roles))
-        .troubles
+        .problems
         .into_iter()
         .find(|trouble| trouble.contains("synchronous"))
 }

@@ -66,8 +66,8 @@ fn unreachable_host_is_healthy_if_a_peer_reports_so() {
 
     cold: healthy, but some nodes could not be checked.
     ");
-    assert_eq!((status.troubles.len(), status.unknown.len()), (0, 0));
-    assert_eq!(status.json()["members"][0]["by"], "n2");
+    assert_eq!((status.problems.len(), status.unknown.len()), (0, 0));
+    assert_eq!(status.json()["members"][0]["reported_by"], "n2");
     let members = &status.json()["members"];
     assert_eq!([&members[2]["timeline_id"], &members[1]["lag_bytes"]], [3, 0]);
     assert!(members[0]["lag_bytes"].is_null());
@@ -96,8 +96,8 @@ fn host_without_a_peer_report_is_unknown() {
       the health of PostgreSQL on n1 is unknown
       the holder of the VIP 10.0.0.200 is unknown
     ");
-    assert_eq!(status.troubles, Vec::<String>::new());
-    assert_eq!(status.json()["members"][0]["health"], "unknown");
+    assert_eq!(status.problems, Vec::<String>::new());
+    assert_eq!(status.json()["members"][0]["healthy"], serde_json::Value::Null);
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn timed_out_facts_are_unknown() {
         facts.services.etcd.insert("n2".into(), Fact::Unreadable(unread));
     });
     let status = build_status(&three_node_workspace(), &found);
-    assert_eq!(status.troubles, Vec::<String>::new());
+    assert_eq!(status.problems, Vec::<String>::new());
     assert_eq!(
         status.unknown.join("; "),
         "the health of etcd member n2 is unknown; the health of PostgreSQL on n2 is unknown"
@@ -200,7 +200,7 @@ fn members_whose_check_timed_out_are_unknown() {
     for hosts in [&["n1"][..], &["n1", "n2"], &["n1", "n2", "n3"]] {
         let found = with_failed_requests(hosts, 28);
         let status = build_status(&three_node_workspace(), &found);
-        assert_eq!((&status.troubles, status.json()["state"].as_str()), (&Vec::new(), Some("unknown")));
+        assert_eq!((&status.problems, status.json()["state"].as_str()), (&Vec::new(), Some("unknown")));
         let text = status.text(OutputStyle::default());
         assert!(!["DOWN", "none", "lost"].iter().any(|verdict| text.contains(verdict)), "{text}");
         assert_eq!(timed_out_checks(&found, &status).count(), 2 * hosts.len());

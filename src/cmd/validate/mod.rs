@@ -29,8 +29,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let (workspace, mut problems) = Workspace::examine(globals, SecretsAccess::Skip)?;
     problems.extend(further_problems(&workspace));
     problems.retain(|problem| !workspace.inventory.acknowledges(problem));
-    let warnings =
-        Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &workspace.inventory))?;
+    let warnings = Problems::check(problems)?;
     show_warnings(ui, &workspace, &warnings)?;
     suggest_tuning(ui, &workspace.inventory);
     let votes = workspace.inventory.votes();

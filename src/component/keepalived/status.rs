@@ -16,6 +16,7 @@ pub(crate) struct VipStatus {
     pub(crate) address: String,
     pub(crate) holders: Vec<String>,
     /// The other host that reached the VIP's holder, if the holder could not be probed directly.
+    #[serde(rename = "reported_by")]
     pub(crate) by: Option<String>,
     /// Whether the probes suffice to determine which host holds the VIP.
     pub(crate) known: bool,

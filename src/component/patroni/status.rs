@@ -16,8 +16,10 @@ use crate::report::size::format_bytes;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 struct LeaderStatus {
     name: String,
+    #[serde(rename = "healthy")]
     health: Health,
     /// The other host that probed the leader, if the leader could not be probed directly.
+    #[serde(rename = "reported_by")]
     by: Option<String>,
     /// How long ago the leader renewed its lock, if it no longer responds.
     ago: Option<String>,

@@ -6,14 +6,18 @@ use crate::base::quorum::margin;
 
 /// The health of a member. A member that was not observed is unknown, never unhealthy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(into = "Option<bool>")]
 pub enum Health {
-    #[serde(rename = "well")]
     Healthy,
-    #[serde(rename = "broken")]
     Unhealthy,
     #[default]
     Unknown,
+}
+
+impl From<Health> for Option<bool> {
+    fn from(health: Health) -> Self {
+        (health != Health::Unknown).then_some(health == Health::Healthy)
+    }
 }
 
 impl Health {

@@ -27,10 +27,7 @@ pub type KeyPath = Vec<Segment>;
 pub enum Action {
     RenameKey(String),
     SetString(String),
-    /// Sets a key, and adds it if it is missing.
-    SetBool(bool),
     WrapInList,
-    Remove,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,25 +71,19 @@ impl<'a, 't> Rewriter<'a, 't> {
         rewriter.upgrade
     }
 
-    /// Returns the paths that match a dotted pattern. A `*` segment matches any key, and a list of
-    /// tables is searched item by item.
-    pub fn find(&self, pattern: &str) -> Vec<KeyPath> {
+    /// Returns the paths that match a dotted pattern. A list of tables is searched item by item.
+    fn find(&self, pattern: &str) -> Vec<KeyPath> {
         let mut found = vec![KeyPath::new()];
         for name in pattern.split('.') {
             let tables = found.into_iter().flat_map(|path| self.items(path));
-            let keys = |path: KeyPath| -> Vec<KeyPath> {
-                let table = self.get(&path).and_then(|value| value.get_ref().as_table());
-                let keys = table.into_iter().flat_map(DeTable::keys).map(|key| key.get_ref().as_ref());
-                let keys = keys.filter(|key: &&str| name == "*" || *key == name);
-                keys.map(|key| child(&path, Segment::Key(key.to_owned()))).collect()
-            };
-            found = tables.flat_map(keys).collect();
+            let keys = tables.map(|path| child(&path, Segment::Key(name.to_owned())));
+            found = keys.filter(|path| self.get(path).is_some()).collect();
         }
         found
     }
 
     /// Returns the paths of the items of a list, or `path` itself for any other value.
-    pub fn items(&self, path: KeyPath) -> Vec<KeyPath> {
+    fn items(&self, path: KeyPath) -> Vec<KeyPath> {
         match self.get(&path).map(Spanned::get_ref) {
             Some(DeValue::Array(items)) => {
                 (0..items.len()).map(|at| child(&path, Segment::Index(at))).collect()
@@ -101,7 +92,7 @@ impl<'a, 't> Rewriter<'a, 't> {
         }
     }
 
-    pub fn get(&self, path: &[Segment]) -> Option<&Spanned<DeValue<'t>>> {
+    fn get(&self, path: &[Segment]) -> Option<&Spanned<DeValue<'t>>> {
         path.iter().try_fold(&self.root, |value, segment| match segment {
             Segment::Key(key) => value.get_ref().get(key.as_str()),
             Segment::Index(at) => value.get_ref().get(*at),
@@ -113,7 +104,7 @@ impl<'a, 't> Rewriter<'a, 't> {
     }
 
     /// Returns the span of the key at `path`, or of the value if it is a list item.
-    pub fn span(&self, path: &[Segment]) -> Range<usize> {
+    fn span(&self, path: &[Segment]) -> Range<usize> {
         let key = || {
             let (Segment::Key(key), parent) = path.split_last()? else { return None };
             Some(self.get(parent)?.get_ref().as_table()?.get_key_value(key.as_str())?.0.span())
@@ -122,16 +113,11 @@ impl<'a, 't> Rewriter<'a, 't> {
     }
 
     /// Records a deprecation warning at `path`.
-    pub fn warn(&mut self, code: &'static str, path: &[Segment], message: String) {
+    fn warn(&mut self, code: &'static str, path: &[Segment], message: String) {
         let problem = Problem::error(self.source, code, self.span(path), message).warning();
         self.upgrade
             .deprecations
             .push(problem.help(format!("run `{HACLUSTER} fmt --upgrade` to update the file")));
-    }
-
-    /// Records an error at `path`.
-    pub fn refuse(&mut self, code: &'static str, path: &[Segment], message: String, help: String) {
-        self.upgrade.errors.push(Problem::error(self.source, code, self.span(path), message).help(help));
     }
 
     /// Renames every key that matches `pattern`, with one warning. Returns the new paths.
@@ -141,8 +127,8 @@ impl<'a, 't> Rewriter<'a, 't> {
             let target = child(&path[..path.len() - 1], Segment::Key(new.to_owned()));
             if self.get(&target).is_some() {
                 let message = format!("`{pattern}` is the deprecated name of `{new}`, and both are set");
-                self.refuse("HAC-E002", &path, message, format!("remove the line and keep `{new}`"));
-                self.apply(&path, Action::Remove);
+                let problem = Problem::error(self.source, "HAC-E002", self.span(&path), message);
+                self.upgrade.errors.push(problem.help(format!("remove the line and keep `{new}`")));
                 continue;
             }
             if renamed.is_empty() {
@@ -176,20 +162,10 @@ impl<'a, 't> Rewriter<'a, 't> {
     fn change(&mut self, path: &[Segment], action: &Action) -> Option<()> {
         let (last, parents) = path.split_last()?;
         let parent = parents.iter().try_fold(&mut self.root, get_mut)?;
-        let parent_span = parent.span();
         match (action, last, parent.get_mut()) {
             (Action::RenameKey(new), Segment::Key(old), DeValue::Table(table)) => {
                 let (key, value) = table.remove_entry(old.as_str())?;
                 table.insert(Spanned::new(key.span(), Cow::Owned(new.clone())), value);
-            }
-            (Action::SetBool(flag), Segment::Key(key), DeValue::Table(table)) => {
-                let key = Spanned::new(parent_span.clone(), Cow::Owned(key.clone()));
-                table.insert(key, Spanned::new(parent_span, DeValue::Boolean(*flag)));
-            }
-            (Action::Remove, Segment::Key(key), DeValue::Table(table)) => drop(table.remove(key.as_str())?),
-            (Action::Remove, Segment::Index(at), DeValue::Array(items)) => {
-                let kept = items.iter().enumerate().filter(|(index, _)| index != at);
-                *items = kept.map(|(_, item)| item.clone()).collect();
             }
             (Action::SetString(text), ..) => {
                 *get_mut(parent, last)?.get_mut() = DeValue::String(Cow::Owned(text.clone()));

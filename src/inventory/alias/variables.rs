@@ -12,43 +12,27 @@ use crate::base::span::line_indices;
 pub struct VariableUse {
     pub span: Range<usize>,
     pub old: String,
-    /// The current name of the variable, or `None` if it has no direct replacement.
-    pub new: Option<String>,
+    pub new: String,
 }
 
 impl Aliases {
-    /// Makes every renamed variable and inventory key readable under its old name too.
+    /// Makes every renamed inventory key readable under its old name too.
     pub fn add_deprecated_variables(&self, context: &mut Json) {
-        // Handle the innermost keys first, so that a table which is copied to its old name already contains
-        // the old names of its keys.
-        for alias in self.outermost_first(Scope::InventoryKey).into_iter().rev() {
+        for alias in self.in_scope(Scope::InventoryKey) {
             set_variable(context, &alias.old, &|table| table.get(&alias.new).cloned());
-        }
-        for alias in self.in_scope(Scope::Variable) {
-            let pointer = |path: &str| format!("/{}", path.replace('.', "/"));
-            if let (Some(old), Some(new)) = (alias.old.strip_prefix("host."), alias.new.strip_prefix("host."))
-            {
-                for host in context["hosts"].as_array_mut().into_iter().flatten() {
-                    let value = host.pointer(&pointer(new)).cloned();
-                    set_variable(host, old, &|_| value.clone());
-                }
-            } else {
-                let value = context.pointer(&pointer(&alias.new)).cloned();
-                set_variable(context, &alias.old, &|_| value.clone());
-            }
         }
     }
 
-    /// Returns each deprecated variable with its replacement.
-    pub fn variables(&self) -> impl Iterator<Item = (String, String)> {
+    /// Finds the deprecated variables in a template or playbook.
+    pub fn variable_uses(&self, text: &str) -> Vec<VariableUse> {
         let keys = self.in_scope(Scope::InventoryKey).map(|alias| (alias.old.clone(), alias.new_path()));
-        keys.chain(self.in_scope(Scope::Variable).map(|alias| (alias.old.clone(), alias.new.clone())))
+        find_variable_uses(text, &keys.collect::<Vec<_>>())
     }
 }
 
 /// Sets the template variable at a dotted path. If the path passes through a list, the variable is set in
 /// every item. `value` computes the new value from the table that holds the variable.
-pub fn set_variable(context: &mut Json, path: &str, value: &dyn Fn(&Json) -> Option<Json>) {
+fn set_variable(context: &mut Json, path: &str, value: &dyn Fn(&Json) -> Option<Json>) {
     if let Json::Array(items) = context {
         for item in items {
             set_variable(item, path, value);
@@ -63,7 +47,7 @@ pub fn set_variable(context: &mut Json, path: &str, value: &dyn Fn(&Json) -> Opt
 }
 
 /// Finds the uses of deprecated variables in the expressions of a template or playbook.
-pub fn find_variable_uses(text: &str, variables: &[(String, Option<String>)]) -> Vec<VariableUse> {
+fn find_variable_uses(text: &str, variables: &[(String, String)]) -> Vec<VariableUse> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let mut uses = Vec::new();
     for expression in expressions(text) {

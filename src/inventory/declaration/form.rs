@@ -6,7 +6,6 @@ use std::net::Ipv4Addr;
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::inventory::key::Repair;
 use crate::inventory::reader::{Node, Reader};
 use crate::inventory::time_count::{Days, Milliseconds, Seconds};
 use crate::inventory::value::address::{AddressRange, Cidr};
@@ -26,14 +25,13 @@ use crate::inventory::value::text::{
 };
 use crate::inventory::value::variable_value::VariableValue;
 use crate::inventory::value::volume::VolumeText;
-use crate::inventory::value::{Value, accepts, repair, tried};
+use crate::inventory::value::{Value, accepts, tried};
 
 /// The parser of a TOML value, with a description of the values that it accepts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Form {
     pub(super) expects: &'static str,
     pub(super) accepts: fn(&str) -> bool,
-    pub(super) repair: Repair,
     pub(super) read: fn(Node<'_, '_>, &str, &mut Reader) -> Option<Json>,
 }
 
@@ -54,7 +52,7 @@ pub(super) struct Type {
 }
 
 pub(super) const fn form<T: Value + Serialize>() -> Form {
-    Form { expects: T::EXPECTS, accepts: accepts::<T>, repair: repair::<T>, read: json::<T> }
+    Form { expects: T::EXPECTS, accepts: accepts::<T>, read: json::<T> }
 }
 
 const fn named<T: Value + Serialize>(name: &'static str) -> Type {

@@ -36,7 +36,7 @@ use super::reader::{Node, Reader};
 use super::value::Value as _;
 use crate::base::span::Source;
 
-pub(super) use self::aliases::{inherited_aliases, read_aliases, rename_settings};
+pub(super) use self::aliases::read_aliases;
 pub(super) use self::read::{Names, declaration};
 pub(super) use self::validation::Validation;
 
@@ -158,7 +158,6 @@ impl Declaration {
     fn is_met(&self, when: &Condition, known: &Json, config: &Map<String, Json>) -> bool {
         let mut context = known.clone();
         context[self.name] = config.clone().into();
-        crate::inventory::alias::Aliases::built_in().add_deprecated_variables(&mut context);
         when.holds(&Tables::new(&context), &context[self.name]).unwrap_or(true)
     }
 

@@ -16,7 +16,6 @@ use super::{Declaration, Placement};
 use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::base::span::Source;
-use crate::inventory::alias::{Aliases, upgrade_playbook};
 use crate::inventory::condition::Condition;
 use crate::inventory::key::Key;
 use crate::inventory::suggest::nearest;
@@ -47,7 +46,7 @@ pub(super) fn leak(text: &str) -> &'static str {
 /// declaration follows a step.
 pub(super) fn before_steps(text: &str) -> &str {
     let Some((before, steps)) = text.split_once("\n[[step]]") else { return text };
-    let tables = ["playbook", "settings", "port", "validation", "refuse", "aliases"];
+    let tables = ["playbook", "settings", "port", "validation", "aliases"];
     let is_declaration =
         |line: &str| tables.iter().any(|name| line.trim_start_matches(['[', ' ']).starts_with(name));
     if steps.lines().any(|line| line.starts_with('[') && is_declaration(line)) { text } else { before }
@@ -61,13 +60,9 @@ pub(in crate::inventory) fn declaration(
     source: &Arc<Source>,
     names: &Names,
 ) -> (Option<Declaration>, Vec<Problem>) {
-    // A user's playbook may have a deprecated table header after its steps, so it is read whole.
     let head = if source.is_built_in { before_steps(&source.text) } else { &source.text };
     let document = DeTable::parse(head).or_else(|_| DeTable::parse(before_steps(&source.text)));
-    let Ok(mut document) = document else { return (None, Vec::new()) };
-    if !source.is_built_in {
-        upgrade_playbook(document.get_mut(), source, Aliases::built_in());
-    }
+    let Ok(document) = document else { return (None, Vec::new()) };
     let Ok(Head { playbook: header }) = Head::deserialize(document.clone().into_deserializer()) else {
         return (None, Vec::new());
     };

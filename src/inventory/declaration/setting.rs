@@ -47,14 +47,7 @@ impl Setting {
     }
 
     fn implicit(name: &'static str, doc: &'static str, form: Form, default: Json) -> Self {
-        let key = Key {
-            name,
-            expects: form.expects,
-            doc,
-            required: false,
-            accepts: form.accepts,
-            repair: form.repair,
-        };
+        let key = Key { name, expects: form.expects, doc, required: false, accepts: form.accepts };
         Self {
             key,
             kind: "",

@@ -10,7 +10,6 @@ use super::form::{COMMAND, Form, GIVEN_SECRET, KEY_TYPES, KeyCheck, SECRET, TYPE
 use super::raw::{RawSetting, TypeName};
 use super::read::{DeclarationParser, is_valid_name, leak};
 use super::setting::{ENABLED, HOSTS, Setting};
-use crate::inventory::alias::Aliases;
 use crate::inventory::key::Key;
 use crate::inventory::value::text::Word;
 
@@ -46,7 +45,6 @@ impl DeclarationParser<'_> {
             doc: leak(&constraints.document(&raw.doc)),
             required,
             accepts: form.accepts,
-            repair: form.repair,
         };
         let (key_check, role) = (self.key_check(&raw), self.role(&raw, repeatable));
         let from = from.flatten();
@@ -207,11 +205,11 @@ impl DeclarationParser<'_> {
 
     /// Checks that `from` names a key of a built-in table, and returns that key.
     fn source_key(&mut self, from: &Spanned<String>) -> Option<&'static str> {
-        let path = Aliases::built_in().current_key(from.get_ref());
-        let (table, key) = path.split_once('.').unwrap_or((&path, ""));
+        let path = from.get_ref();
+        let (table, key) = path.split_once('.').unwrap_or((path, ""));
         let keys = self.names.tables.iter().find(|(known, _)| *known == table).map(|(_, keys)| *keys);
         if keys.is_some_and(|keys| keys.iter().any(|known| known.name == key)) {
-            return Some(leak(&path));
+            return Some(leak(path));
         }
         let known: Vec<String> = self
             .names

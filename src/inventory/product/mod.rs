@@ -18,6 +18,7 @@ pub mod etcd;
 pub mod ingress;
 pub mod k3s;
 pub mod metallb;
+pub(crate) mod ledger_names;
 pub(crate) mod native_settings;
 pub(crate) mod overlay;
 pub mod postgres;

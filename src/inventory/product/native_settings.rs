@@ -36,43 +36,28 @@ pub(crate) const DOCKER_DAEMON_KEYS: [&str; 26] = [
     "userns-remap",
 ];
 
-pub(crate) enum NativeSetting {
-    /// The user cannot change the setting.
-    Managed,
-    /// This key of the same table covers the setting.
-    Key(&'static str),
-    /// The setting is the entry `name` of the free-form key `table`.
-    Entry { table: &'static str, name: &'static str, is_number: bool },
-}
-
 /// Returns the name and type of each known setting of a table such as `redis.parameters`.
 pub(crate) fn known_settings(table: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
     CATALOG.lines().filter_map(move |line| line.strip_prefix(table)?.strip_prefix('\t')?.split_once('\t'))
 }
 
-/// Looks up a setting of the service that `table` configures. `word` has underscores between its parts.
-pub(crate) fn find(table: &str, word: &str) -> Option<NativeSetting> {
+/// Returns the key of `table` that holds a setting of its service. `word` has underscores between its parts.
+pub(crate) fn key_for(table: &str, word: &str) -> Option<String> {
     let is_named = |name: &str| name.replace(['-', ' '], "_") == word;
-    let entry =
-        |table: &'static str, name: &'static str| NativeSetting::Entry { table, name, is_number: false };
     let postgres = || postgres_settings::rows(word).find(|setting| setting.is_settable());
     match table {
-        "postgres" | "timescaledb" => Some(entry("parameters", postgres()?.name)),
-        "postgres.user" | "postgres.database" => {
-            let setting = postgres().filter(|setting| ["user", "superuser"].contains(&setting.context))?;
-            Some(entry("parameters", setting.name))
+        "postgres" | "timescaledb" | "postgres.user" | "postgres.database" => {
+            Some(format!("parameters.{}", postgres()?.name))
         }
-        "node" | "truenas" => Some(entry("postgres_parameters", postgres()?.name)),
-        "docker" => Some(entry("daemon", DOCKER_DAEMON_KEYS.into_iter().find(|name| is_named(name))?)),
+        "node" | "truenas" => Some(format!("postgres_parameters.{}", postgres()?.name)),
+        "docker" => Some(format!("daemon.{}", DOCKER_DAEMON_KEYS.into_iter().find(|name| is_named(name))?)),
         _ => {
-            let parameters = format!("{table}.parameters");
-            let (name, kind) = known_settings(&parameters).find(|(name, _)| is_named(name))?;
-            let is_number = ["integer", "signed", "seconds", "flag"].contains(&kind);
-            Some(match kind.strip_prefix("key:") {
-                Some(path) => NativeSetting::Key(path.rsplit('.').next()?),
-                None if kind == "managed" => NativeSetting::Managed,
-                None => NativeSetting::Entry { table: "parameters", name, is_number },
-            })
+            let (name, kind) =
+                known_settings(&format!("{table}.parameters")).find(|(name, _)| is_named(name))?;
+            match kind.strip_prefix("key:") {
+                Some(path) => path.rsplit('.').next().map(str::to_owned),
+                None => (kind != "managed").then(|| format!("parameters.{}", toml_edit::Key::new(name))),
+            }
         }
     }
 }

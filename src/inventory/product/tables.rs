@@ -118,5 +118,11 @@ pub(crate) const BUILT_IN_COMPONENTS: &[BuiltInComponent] = &[
     ("cloudflare", "cloudflare", |t| t.cloudflare.enabled.on()),
 ];
 
-/// The playbooks of the first releases whose names are so general that only a copy replaces them.
-pub(crate) const GENERIC_NAMES: [&str; 1] = ["app"];
+/// The playbooks that cannot have a namesake. Any file with such a name replaces the built-in playbook.
+#[rustfmt::skip]
+pub(crate) const RESERVED_PLAYBOOKS: &[&str] = &[
+    "backup", "backup-repository", "base", "cert-manager", "cloudflare", "databases", "dns", "dumps",
+    "etcd", "firewall", "haproxy", "ingress", "k3s", "k3s-address", "keepalived", "manifests",
+    "metallb", "node_exporter", "patroni", "pgbouncer", "pihole", "pki", "postgres", "postgres_exporter",
+    "public-certificate", "redis", "sentinel", "sshd", "timescaledb", "truenas",
+];

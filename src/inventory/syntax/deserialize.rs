@@ -9,7 +9,7 @@ use crate::base::span::Source;
 use crate::inventory::suggest::nearest;
 
 /// The minimal start of a playbook, for use in hints.
-pub const PLAYBOOK_START: &str = "[playbook] on a line, then name = \"mine\"";
+const PLAYBOOK_START: &str = "[playbook] on a line, then name = \"mine\"";
 
 const FORMAT_HINT: &str = "docs/guides/writing-playbooks.md describes the playbook format";
 

@@ -39,18 +39,6 @@ pub(crate) fn to_ascii(text: &str) -> Option<String> {
         .collect()
 }
 
-/// Describes a character for an error message: `а (U+0430) is a Cyrillic letter`.
-pub(crate) fn describe_char(c: char) -> String {
-    let code = u32::from(c);
-    match script(c) {
-        "invisible" => format!("U+{code:04X} is an invisible character"),
-        "special blank" => format!("U+{code:04X} is a non-ASCII space"),
-        "full-width" => format!("{c} (U+{code:04X}) is a full-width character"),
-        "other" => format!("{c} (U+{code:04X}) is not an ASCII character"),
-        script => format!("{c} (U+{code:04X}) is a {script} letter"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -64,6 +52,5 @@ mod tests {
         assert_eq!(to_ascii("nаmе").as_deref(), Some("name"));
         assert_eq!(to_ascii("ｎａｍｅ＝").as_deref(), Some("name="));
         assert_eq!(to_ascii("größe"), None);
-        assert_eq!(describe_char('а'), "а (U+0430) is a Cyrillic letter");
     }
 }

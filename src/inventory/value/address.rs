@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Serialize, Serializer};
 
 use super::invalid::{Confidence, InvalidValue};
@@ -11,41 +12,37 @@ const CODE: &str = "HAC-E029";
 
 /// An IPv4 network, such as `192.168.15.0/24`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Cidr {
-    network: Ipv4Addr,
-    prefix: u8,
-}
+pub struct Cidr(Ipv4Net);
 
 impl Cidr {
     /// Returns the network of `prefix` bits that contains `address`. A prefix above 32 is treated as 32.
     pub fn new(address: Ipv4Addr, prefix: u8) -> Self {
-        let prefix = prefix.min(32);
-        Self { network: Ipv4Addr::from(u32::from(address) & mask(prefix)), prefix }
+        Self(Ipv4Net::new_assert(address, prefix.min(32)).trunc())
     }
 
     pub fn network(self) -> Ipv4Addr {
-        self.network
+        self.0.network()
     }
 
     pub fn prefix(self) -> u8 {
-        self.prefix
+        self.0.prefix_len()
     }
 
     pub fn broadcast(self) -> Ipv4Addr {
-        Ipv4Addr::from(u32::from(self.network) | !mask(self.prefix))
+        self.0.broadcast()
     }
 
     pub fn contains(self, address: Ipv4Addr) -> bool {
-        self.range().contains(address)
+        self.0.contains(&address)
     }
 
     /// Returns true if every address of `other` is in this network.
     pub fn includes(self, other: Self) -> bool {
-        self.prefix <= other.prefix && self.contains(other.network)
+        self.0.contains(&other.0)
     }
 
     pub fn range(self) -> AddressRange {
-        AddressRange { first: self.network, last: self.broadcast() }
+        AddressRange { first: self.network(), last: self.broadcast() }
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, InvalidValue> {
@@ -63,7 +60,7 @@ impl Cidr {
         let address = parse_ipv4(address).map_err(|invalid| invalid.inside(text, address))?;
         let prefix = parse_prefix(text, address, prefix)?;
         let cidr = Self::new(address, prefix);
-        if cidr.network == address {
+        if cidr.network() == address {
             return Ok(cidr);
         }
         Err(InvalidValue::new(
@@ -81,7 +78,7 @@ fn parse_prefix(text: &str, address: Ipv4Addr, prefix: Option<&str>) -> Result<u
         let invalid = InvalidValue::new(CODE, format!("is {text:?}, but a network needs a prefix length"));
         return Err(if address.is_unspecified() {
             invalid.guess("0.0.0.0/0")
-        } else if address == likely.network {
+        } else if address == likely.network() {
             invalid.guess(&likely.to_string())
         } else {
             let wording = format!("write VALUE for this address, or \"{likely}\" for its network");
@@ -90,8 +87,7 @@ fn parse_prefix(text: &str, address: Ipv4Addr, prefix: Option<&str>) -> Result<u
     };
     prefix.parse::<u8>().ok().filter(|bits| *bits <= 32 && !prefix.starts_with('+')).ok_or_else(|| {
         let invalid = InvalidValue::new(CODE, format!("is {text:?}; the prefix length must be from 0 to 32"));
-        let netmask = prefix.parse::<Ipv4Addr>().ok().map(u32::from);
-        match (0..=32).find(|bits| Some(mask(*bits)) == netmask) {
+        match prefix.parse().ok().and_then(|netmask| ipnet::ipv4_mask_to_prefix(netmask).ok()) {
             Some(bits) => invalid.correct(&Cidr::new(address, bits).to_string()),
             None => invalid.guess(&likely.to_string()),
         }
@@ -116,17 +112,17 @@ pub(crate) fn ip_network(text: &str) -> Result<String, InvalidValue> {
         }
         _ => return Cidr::parse(text).map(|network| network.to_string()),
     };
-    let Some(bits) = prefix.map_or(Some(128), |bits| bits.parse::<u32>().ok()).filter(|bits| *bits <= 128)
+    let bits = prefix.map_or(Ok(128), str::parse).ok();
+    let Some(network) = bits.and_then(|bits| Ipv6Net::new(address, bits).ok()).map(|network| network.trunc())
     else {
         let message = format!("is {text:?}; the prefix length must be from 0 to 128");
         return Err(InvalidValue::new(CODE, message).guess(&format!("{address}/64")));
     };
-    let network = Ipv6Addr::from(u128::from(address) & u128::MAX.checked_shl(128 - bits).unwrap_or(0));
-    if network == address {
-        return Ok(format!("{network}/{bits}"));
+    if network.addr() == address {
+        return Ok(network.to_string());
     }
     let message = format!("is {text:?}, which is not a network address because it has host bits set");
-    Err(InvalidValue::new(CODE, message).correct(&format!("{network}/{bits}")))
+    Err(InvalidValue::new(CODE, message).correct(&network.to_string()))
 }
 
 /// Returns true if the address is outside the private, shared and local ranges. The documentation ranges count
@@ -144,13 +140,9 @@ pub(crate) fn is_public(address: impl Into<IpAddr>) -> bool {
     }
 }
 
-fn mask(prefix: u8) -> u32 {
-    u32::MAX.checked_shl(32 - u32::from(prefix)).unwrap_or(0)
-}
-
 impl fmt::Display for Cidr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.network, self.prefix)
+        self.0.fmt(f)
     }
 }
 

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::time::Duration;
 
-use jiff::{Span, SpanRelativeTo};
 use serde::{Serialize, Serializer};
 use toml::de::DeValue;
 
@@ -75,17 +74,6 @@ pub(crate) fn unknown_choice(text: &str, all: &[&str]) -> InvalidValue {
     }
 }
 
-/// Parses a duration in the notation of Go, systemd, Prometheus or `PostgreSQL`, such as `1h30m` or `5 min`.
-pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
-    duration::parse(text).or_else(|| {
-        let span = text.parse::<Span>().ok().filter(|span| !span.is_negative() && !text.contains(':'))?;
-        let years = Duration::from_hours(u64::try_from(span.get_years()).ok()? * 365 * 24);
-        let rest = span.years(0).to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-        Some(years + Duration::try_from(rest).ok()?)
-            .filter(|length| length.subsec_nanos().is_multiple_of(1_000_000))
-    })
-}
-
 /// A duration with a unit: `500ms`, `10s`, `5m`, `2h`, `7d`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Period {
@@ -99,16 +87,12 @@ impl Period {
     }
 
     pub(crate) fn seconds(seconds: u64) -> Self {
-        let text = match seconds {
-            s if s > 0 && s.is_multiple_of(3600) => format!("{}h", s / 3600),
-            s if s > 0 && s.is_multiple_of(60) => format!("{}m", s / 60),
-            s => format!("{s}s"),
-        };
-        Self { text, length: Duration::from_secs(seconds) }
+        let length = Duration::from_secs(seconds);
+        Self { text: duration::format(length), length }
     }
 
     fn parse(text: &str) -> Result<Self, InvalidValue> {
-        let Some(length) = parse_duration(text) else {
+        let Some((text, length)) = duration::simplify(text).zip(duration::parse(text)) else {
             let invalid = InvalidValue::new("HAC-E012", format!("is {text:?}, which is not a duration"));
             return Err(match text.parse::<u32>() {
                 Ok(number) => invalid.guess(&format!("{number}s")),
@@ -117,11 +101,7 @@ impl Period {
                 }
             });
         };
-        Ok(match duration::parse(text) {
-            Some(_) => Self { text: text.to_owned(), length },
-            None if length.subsec_millis() > 0 => Self { text: format!("{}ms", length.as_millis()), length },
-            None => Self::seconds(length.as_secs()),
-        })
+        Ok(Self { text, length })
     }
 }
 

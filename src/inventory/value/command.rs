@@ -82,7 +82,7 @@ pub(crate) fn as_list(line: &str) -> (String, Confidence) {
 }
 
 /// Splits a command line into words as a shell does. Returns `None` if a shell would do more than that.
-pub(crate) fn plain_words(line: &str) -> Option<Vec<String>> {
+fn plain_words(line: &str) -> Option<Vec<String>> {
     let (mut quote, mut is_escaped) = (None, false);
     for c in line.trim().chars() {
         match (quote, c) {

@@ -98,7 +98,7 @@ pub(crate) fn expected<T: Value>() -> Expected {
 }
 
 /// Returns `value`, in TOML syntax, with the corrections after which a key of type `T` accepts it.
-pub(crate) fn repair<T: Value>(value: &str) -> Option<(String, Confidence)> {
+fn repair<T: Value>(value: &str) -> Option<(String, Confidence)> {
     repaired(value, |value, reader| drop(T::read(value, "a", reader)))
 }
 

@@ -1,6 +1,6 @@
 //! Public keys and their fingerprints.
 
-use data_encoding::BASE64;
+use ssh_key::PublicKey;
 
 use super::characters::{is_not, quoted};
 use super::invalid::InvalidValue;
@@ -26,26 +26,13 @@ pub(crate) fn age_recipient(text: &str) -> Result<(), InvalidValue> {
 /// Checks a line of `authorized_keys`: optional options, the key type, the key and an optional comment.
 pub(crate) fn ssh_public_key(text: &str) -> Result<(), InvalidValue> {
     let words: Vec<&str> = text.split_ascii_whitespace().collect();
-    let is_key =
-        |pair: &[&str]| BASE64.decode(pair[1].as_bytes()).is_ok_and(|key| is_complete(&key, pair[0]));
+    let is_key = |pair: &[&str]| PublicKey::from_openssh(&pair.join(" ")).is_ok();
     if text.starts_with('#') || words.windows(2).any(is_key) {
         return Ok(());
     }
     // The message omits the value, which can be a private key.
     Err(InvalidValue::new("HAC-E030", "is not a complete SSH public key")
         .help("paste the content of a file such as ~/.ssh/id_ed25519.pub"))
-}
-
-/// Returns true if `key` is a sequence of whole fields, of which the first is `key_type`.
-fn is_complete(mut key: &[u8], key_type: &str) -> bool {
-    let mut fields = Vec::new();
-    while let Some((length, rest)) = key.split_first_chunk::<4>() {
-        let length = usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
-        let Some((field, rest)) = rest.split_at_checked(length) else { return false };
-        fields.push(field);
-        key = rest;
-    }
-    key.is_empty() && fields.len() > 1 && fields[0] == key_type.as_bytes()
 }
 
 /// Parses the fingerprint of an `OpenPGP` key, and removes the spaces with which `gpg` prints it.

@@ -6,7 +6,6 @@ use std::ops::RangeInclusive;
 use jiff::civil::{Date, date};
 
 use super::characters::quoted;
-use super::choice::parse_duration;
 use super::cron::{DAYS, Reason, check_number, is_cron, to_calendar};
 use super::invalid::{Confidence, InvalidValue};
 use super::time_zone::time_zones;
@@ -41,56 +40,7 @@ pub(crate) fn calendar(text: &str) -> Result<(), InvalidValue> {
             Err(reason) => invalid(&reason),
         });
     }
-    let Err(reason) = check_calendar(text) else { return Ok(()) };
-    let is_valid = |event: &String| check_calendar(event).is_ok();
-    Err(match (Some(respelled(text)).filter(is_valid), Some(from_words(text)).filter(is_valid)) {
-        (Some(event), _) => invalid(&reason).correct(&event),
-        (None, Some(event)) => invalid(&reason).guess(&event),
-        (None, None) => invalid(&reason),
-    })
-}
-
-/// Replaces the steps and ranges of cron, and spaces that systemd rejects.
-fn respelled(text: &str) -> String {
-    let word = |word: &str| {
-        if word.contains(':') {
-            word.replace("*/", "0/").replace('-', "..")
-        } else {
-            word.replace("*/", "1/")
-        }
-    };
-    text.replace(", ", ",").split_ascii_whitespace().map(word).collect::<Vec<_>>().join(" ")
-}
-
-/// Converts an English schedule, such as `every 15 minutes`, `6h` or `Sunday at 2am`, to a calendar event.
-fn from_words(text: &str) -> String {
-    let lower = text.to_ascii_lowercase();
-    let interval = lower.trim_start_matches('@').trim_start_matches("every").trim();
-    let minutes = parse_duration(interval).or_else(|| parse_duration(&format!("1 {interval}")));
-    match minutes.filter(|length| length.as_secs().is_multiple_of(60)).map(|length| length.as_secs() / 60) {
-        Some(60) => return "hourly".to_owned(),
-        Some(1440) => return "daily".to_owned(),
-        Some(10_080) => return "weekly".to_owned(),
-        Some(step @ 1..60) if 60_u64.is_multiple_of(step) => return format!("*:0/{step}"),
-        Some(step @ 61..1440) if 1440_u64.is_multiple_of(step) && step.is_multiple_of(60) => {
-            return format!("0/{}:00", step / 60);
-        }
-        _ => {}
-    }
-    let is_filler = |word: &str| ["every", "day", "daily", "nightly", "weekly", "at", "on"].contains(&word);
-    let joined = text.replace(" am", "am").replace(" pm", "pm").replace(" AM", "am").replace(" PM", "pm");
-    let words = joined.split_ascii_whitespace().filter(|word| !is_filler(&word.to_ascii_lowercase()));
-    words.map(|word| from_clock(word).unwrap_or_else(|| word.to_owned())).collect::<Vec<_>>().join(" ")
-}
-
-/// Converts a time such as `2am`, `2:30pm` or `midnight` to 24-hour notation.
-fn from_clock(word: &str) -> Option<String> {
-    let word = word.to_ascii_lowercase().replace("midnight", "12am").replace("noon", "12pm");
-    let (time, offset) =
-        word.strip_suffix("am").map(|time| (time, 0)).or_else(|| Some((word.strip_suffix("pm")?, 12)))?;
-    let (hour, minute) = time.split_once(':').unwrap_or((time, "00"));
-    let hour = hour.parse::<u8>().ok().filter(|hour| (1..=12).contains(hour))?;
-    Some(format!("{:02}:{minute}", hour % 12 + offset))
+    check_calendar(text).map_err(|reason| invalid(&reason))
 }
 
 fn check_calendar(text: &str) -> Result<(), Reason> {

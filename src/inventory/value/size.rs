@@ -45,13 +45,11 @@ pub(crate) fn with_likely_unit(text: &str, [mib, gib]: [&str; 2]) -> String {
 
 /// Parses a size, and returns it in Redis notation, such as `256mb`.
 pub(crate) fn size(text: &str) -> Result<String, InvalidValue> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let unit = text[digits..].to_ascii_lowercase();
-    if (1..=15).contains(&digits) && ["", "b", "k", "kb", "m", "mb", "g", "gb"].contains(&unit.as_str()) {
-        return Ok(text.to_owned());
-    }
-    let bytes = parse_bytes(text).filter(|bytes| *bytes < 1 << 50);
-    bytes.map(|bytes| format_bytes(bytes, ["kb", "mb", "gb"])).ok_or_else(|| {
+    let unit = text.trim_start_matches(|c: char| c.is_ascii_digit()).to_ascii_lowercase();
+    let is_redis_notation = ["", "b", "k", "kb", "m", "mb", "g", "gb"].contains(&unit.as_str());
+    let format =
+        |bytes| if is_redis_notation { text.to_owned() } else { format_bytes(bytes, ["kb", "mb", "gb"]) };
+    parse_bytes(text).filter(|bytes| *bytes < 1 << 50).map(format).ok_or_else(|| {
         InvalidValue::new("HAC-E012", format!("is {}, which is not a size", quoted(text))).propose(
             Confidence::Example,
             "256mb",
@@ -74,15 +72,7 @@ pub(crate) fn capacity(text: &str) -> Result<String, InvalidValue> {
 
 /// Converts a size such as `512mb` or `1g` to MiB. A number without a unit counts bytes.
 pub(crate) fn mebibytes(size: &str) -> Option<u64> {
-    let digits = size.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let number: u64 = digits.parse().ok()?;
-    match size[digits.len()..].to_ascii_lowercase().chars().next() {
-        Some('g') => number.checked_mul(1024),
-        Some('m') => Some(number),
-        Some('k') => Some(number >> 10),
-        Some('b') | None => Some(number >> 20),
-        Some(_) => None,
-    }
+    parse_bytes(size).map(|bytes| bytes / MIB)
 }
 
 #[cfg(test)]

@@ -72,7 +72,8 @@ impl Expansion<'_> {
     ) -> Result<Vec<Kind>, Problems> {
         let map: BTreeMap<String, String> = self.fill(map, &instance.step.location, &instance.context)?;
         let lines: String = map.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
-        let (playbook, step) = instance.playbook.original_names(&instance.step.name);
+        let (playbook, step) =
+            (&instance.playbook.name, instance.playbook.original_name(&instance.step.name));
         let name = format!("{playbook} {step}").replace(|c: char| !c.is_alphanumeric(), "-");
         let file = File::literal(
             &format!("/etc/sysctl.d/60-hacluster-{name}.conf"),

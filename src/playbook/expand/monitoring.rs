@@ -74,7 +74,7 @@ impl Declared {
             }
             let mut rule = serde_json::to_value(alert).unwrap_or_default();
             rule["name"] = json!(name.get_ref());
-            rule["for"] = json!(alert.duration.get_ref());
+            rule["for"] = json!(crate::base::duration::simplify(alert.duration.get_ref()));
             rule["expr"] = json!(scope.render(expr, &scope.context)?.trim());
             let keep_firing = alert.keep_firing.as_ref().map(|query| scope.render(query, &scope.context));
             rule["keep_firing"] = json!(keep_firing.transpose()?.as_deref().map(str::trim));

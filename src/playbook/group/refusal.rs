@@ -7,10 +7,13 @@ use serde::Serialize;
 #[serde(rename_all = "snake_case")]
 pub enum RefusalReason {
     /// Several disjoint clusters respond (split brain).
+    #[serde(rename = "split_brain")]
     Split,
     /// No member returned the member list, so the votes cannot be counted.
+    #[serde(rename = "members_unknown")]
     Uncounted,
     /// The group would lose its quorum.
+    #[serde(rename = "quorum_at_risk")]
     Majority,
     /// The group is paused for manual maintenance.
     Paused,
@@ -19,8 +22,10 @@ pub enum RefusalReason {
     /// The group has no leader.
     NoLeader,
     /// The member does not replicate from its leader yet.
+    #[serde(rename = "not_replicating")]
     Behind,
     /// Another member is unhealthy.
+    #[serde(rename = "member_unhealthy")]
     Missing,
 }
 

@@ -5,7 +5,7 @@
 //! that point at the source line.
 //!
 //! `templates` loads the built-in and user templates, `filters` registers the filters, `output` enforces
-//! the size limit, `former_defaults` keeps older user templates working, and `foreign_syntax` protects the
+//! the size limit, and `foreign_syntax` protects the
 //! braces of shell scripts and Go templates.
 //!
 //! Only template files can call `secret()`, because playbook strings appear in plans.
@@ -13,7 +13,6 @@
 mod filters;
 mod foreign_syntax;
 mod output;
-mod former_defaults;
 mod templates;
 
 use std::collections::BTreeMap;
@@ -24,10 +23,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Value, ValueKind};
-use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, Template, UndefinedBehavior};
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior};
 
 use filters::Unwritable;
-use former_defaults::with_former_defaults;
 use templates::Templates;
 
 use crate::base::printed_command::HACLUSTER;
@@ -151,7 +149,7 @@ impl Renderer {
     pub fn template(&self, name: &str, context: &Value) -> Result<String, RenderError> {
         let context =
             self.sources.get(name).map_or_else(|| context.clone(), |source| view_of(source, context));
-        let rendered = self.env.get_template(name).and_then(|template| render(&template, &context));
+        let rendered = self.env.get_template(name).and_then(|template| output::render(&template, &context));
         rendered.map_err(|error| {
             if self.secrets_missing.swap(false, Ordering::Relaxed) {
                 return RenderError::NoSecrets;
@@ -187,7 +185,7 @@ impl Renderer {
         }
         let template = self.env.template_from_named_str(PLAYBOOK_STRING, text);
         template
-            .and_then(|template| render(&template, &view_of(&at.source, context)))
+            .and_then(|template| output::render(&template, &view_of(&at.source, context)))
             .map_err(|error| playbook_problem(&error, at).into())
     }
 
@@ -213,10 +211,6 @@ fn view_of(source: &Source, context: &Value) -> Value {
 
 fn template_text(source: &Source) -> String {
     if source.is_built_in { source.text.clone() } else { foreign_syntax::escape(&source.text) }
-}
-
-fn render(template: &Template<'_, '_>, context: &Value) -> Result<String, Error> {
-    with_former_defaults(context, |context| output::render(template, &context))
 }
 
 fn environment() -> Environment<'static> {

@@ -82,7 +82,7 @@ impl Templates {
     }
 }
 
-/// Returns the problem of a template that cannot be read, with the line and the conversion if it is not UTF-8.
+/// Returns the problem of a template that cannot be read, with the line if it is not UTF-8.
 fn read_error(path: &Path, error: &Error) -> Problem {
     let problem = Problem::unread(path.display().to_string(), error);
     let bytes =

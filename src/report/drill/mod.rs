@@ -125,13 +125,13 @@ impl DrillReport {
     }
 
     pub fn json(&self) -> Vec<Value> {
-        let change = |(at, host, state): (f64, &str, timeline::DrillState)| json!({ "type": "change", "seconds": round_to_tenth(at - self.fault_time), "host": host, "state": state });
+        let change = |(at, host, state): (f64, &str, timeline::DrillState)| json!({ "type": "change", "seconds": round_to_tenth(at - self.fault_time), "host": host, "status": state });
         let summary = json!({
-            "type": "drill", "cluster": self.cluster, "fault": self.fault_id(), "hit": self.affected_hosts,
-            "without_a_write_seconds": self.downtime().map(round_to_tenth), "expected_seconds": self.expected_downtime,
+            "type": "drill", "cluster": self.cluster, "fault": self.fault_id(), "affected_hosts": self.affected_hosts,
+            "downtime_seconds": self.downtime().map(round_to_tenth), "expected_seconds": self.expected_downtime,
             "acknowledged": self.timeline.acknowledged_count(), "lost": self.lost_rows(),
-            "two_leaders_seconds": round_to_tenth(self.timeline.split_brain_seconds()), "whole": self.has_recovered, "passed": self.has_passed(),
-            "proof": self.check.as_ref().map(|proof| &proof.message), "alert": self.alert.as_ref().map(DrillAlert::json),
+            "split_brain_seconds": round_to_tenth(self.timeline.split_brain_seconds()), "recovered": self.has_recovered, "passed": self.has_passed(),
+            "check": self.check.as_ref().map(|proof| &proof.message), "alert": self.alert.as_ref().map(DrillAlert::json),
         });
         self.timeline.changes(self.fault_time).into_iter().map(change).chain([summary]).collect()
     }
@@ -259,7 +259,7 @@ mod tests {
                 && failed_check.text(OutputStyle::default()).contains("\nNothing came back.\n")
         );
         let summary = drill(true, None).json().pop().unwrap();
-        assert_eq!((&summary["lost"], &summary["without_a_write_seconds"]), (&json!(1), &json!(21.0)));
+        assert_eq!((&summary["lost"], &summary["downtime_seconds"]), (&json!(1), &json!(21.0)));
     }
 
     #[test]
@@ -276,6 +276,6 @@ mod tests {
         let page = render_drill_page(&[drill(false, Some(31)), drill(true, None)], "today").unwrap();
         assert!(page.starts_with(crate::report::markup::PAGE_PREFIX));
         assert!(!page.replace("http://www.w3.org/2000/svg", "").contains("://"));
-        assert_eq!(page.matches("class=\"leads\"").count(), 6, "two bars and the legend, twice");
+        assert_eq!(page.matches("class=\"primary\"").count(), 6, "two bars and the legend, twice");
     }
 }

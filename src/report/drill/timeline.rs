@@ -15,15 +15,20 @@ const MIN_STATE_SECONDS: f64 = 0.5;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DrillState {
+    #[serde(rename = "primary")]
     Leads,
+    #[serde(rename = "replica")]
     Follows,
     /// The member is running but has no leader to replicate from.
+    #[serde(rename = "waiting")]
     Waits,
     /// The host responds, but PostgreSQL does not.
     Stopped,
     /// The host sends no output.
+    #[serde(rename = "unreachable")]
     Silent,
     /// Writes are being acknowledged.
+    #[serde(rename = "accepting_writes")]
     Writes,
 }
 

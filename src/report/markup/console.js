@@ -51,11 +51,11 @@ function verdict() {
   if (source && isStale(source)) return ["warning", "The state is unknown", h("p", source.error ?? "The last check is too old.")];
   if (!status) return ["neutral", "Connecting to the nodes…"];
   const lost = status.members.filter(isLost).map((member) => member.host);
-  const problems = [...status.troubles, ...status.unknown];
+  const problems = [...status.problems, ...status.unknown];
   // The headline leaves out the cause and the remedy, which the list has.
   const brief = (text = "") => text.split(/[:;] /)[0];
   const loss = lost.length > 0 && `${lost.join(", ")} ${lost.length > 1 ? "are" : "is"} unreachable`;
-  const primary = status.members.find((member) => member.role === "leader" && member.health === "well");
+  const primary = status.members.find((member) => member.role === "leader" && member.healthy);
   const writes = primary ? `PostgreSQL runs with ${primary.host} as the primary.` : "";
   const outages = status.outages.map((name) => name.replace(/^postgres$/, "PostgreSQL").replace(/^vip\.(.*)/, "the $1 VIP"));
   const [tone, headline, effect] = {

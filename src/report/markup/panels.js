@@ -1,7 +1,7 @@
 // The console's panels. Each function takes the records of one or more commands.
 
-const HEALTH_TONES = { well: "good", broken: "warning", unknown: "neutral" };
-const isLost = (member) => !member.answers && member.health !== "well";
+const HEALTH_TONES = { true: "good", false: "warning", null: "neutral" };
+const isLost = (member) => !member.reachable && !member.healthy;
 const isLeader = (member) => /^(standby.)?leader/.test(member.role ?? "") && !isLost(member);
 
 function nodeCard(status, node) {
@@ -13,11 +13,11 @@ function nodeCard(status, node) {
   }
   const vips = Object.entries(status).filter(([key, vip]) => key.endsWith("vip") && vip?.holders?.includes(node.name));
   const services = status.services.filter((service) => service.host === node.name);
-  const failing = services.filter((service) => service.health !== "well");
+  const failing = services.filter((service) => !service.healthy);
   const isOutage = status.outages.includes("postgres");
   // A replica has nothing to stream while there is no primary.
   const isWaiting = isOutage && !isLeader(member) && /^(running|in archive recovery)$/.test(member.state) && !/DOWN/.test(member.etcd);
-  const tone = failing.some((service) => service.health === "broken") ? "warning" : isWaiting ? "neutral" : HEALTH_TONES[member.health];
+  const tone = failing.some((service) => service.healthy === false) ? "warning" : isWaiting ? "neutral" : HEALTH_TONES[member.healthy];
   const lag = !isLeader(member) && member.lag && member.lag !== "-" && `, lag ${member.lag}`;
   const effectView = (effect) => {
     const afterFailover = status.failover_blocker ? "no writes, because failover is impossible" : "writes resume after a failover";
@@ -30,7 +30,7 @@ function nodeCard(status, node) {
       vips.map(([, vip]) => badge("info", `VIP ${vip.address}`)), tone === "warning" && badge(tone, "unhealthy")),
     member.state && h("div", isWaiting ? "PostgreSQL: waits for a primary" : [`PostgreSQL: ${member.state}`, tone === "warning" && member.state === "running" ? "" : lag]),
     h("small", [member.etcd && "etcd", ...new Set(services.map((service) => service.component))].filter(Boolean).join(" · ")),
-    failing.map((service) => h("div", badge(HEALTH_TONES[service.health], `${service.unit} ${service.state}`))),
+    failing.map((service) => h("div", badge(HEALTH_TONES[service.healthy], `${service.unit} ${service.state}`))),
     h("footer", h("small", `If ${node.name} fails${status.members.some(isLost) ? " too" : ""}`),
       orElse(node.next_loss.map(effectView), "No outage.")));
 }
@@ -47,7 +47,7 @@ function alertsPanel(records) {
 }
 
 function dataPanel(records) {
-  const range = (backups, one) => item(`${date(one.from)} to ${date(one.to)}`, `${backups.of ?? "PostgreSQL"}, timeline ${one.timeline}, ${one.state}`);
+  const range = (backups, one) => item(`${date(one.from)} to ${date(one.to)}`, `${backups.component ?? "PostgreSQL"}, timeline ${one.timeline}, ${one.state}`);
   const ranges = ofType(records, "backups").flatMap((backups) => (backups.ranges ?? []).map((one) => range(backups, one)).reverse());
   const store = (one) => item(
     [badge(one.is_protected ? "neutral" : "warning", one.is_protected ? one.store : `${one.store}: no backup`), one.backup],
@@ -92,7 +92,7 @@ function insightsPanel(records) {
 
 function changesPanel(records) {
   if (!ofType(records, "drift_summary").length) return h("p", "Not checked, because a run of hacluster was in progress.");
-  const view = (one) => item([badge(one.type === "drift" ? "warning" : "info", one.type), one.id ?? one.host], one.what?.join("; "));
+  const view = (one) => item([badge(one.type === "drift" ? "warning" : "info", one.type), one.id ?? one.host], one.differences?.join("; "));
   const changes = ofType(records, "drift", "pending", "unreadable", "unreachable").map(view);
   if (!changes.length) return h("p", "The nodes match the inventory.");
   return [folded("differences", changes, 5), h("p", "Review them with ", h("code", "hacluster plan"))];

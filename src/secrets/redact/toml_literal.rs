@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 /// Returns the characters of a line that are outside strings, with their offsets.
-pub(crate) fn unquoted_chars(line: &str) -> impl Iterator<Item = (usize, char)> {
+fn unquoted_chars(line: &str) -> impl Iterator<Item = (usize, char)> {
     let mut quote = None;
     line.char_indices().filter(move |&(_, c)| {
         match quote {

@@ -2,7 +2,6 @@
 
 pub(crate) mod alert_settings;
 pub(crate) mod limits;
-mod ignored_keys;
 pub(crate) mod named_template;
 pub(crate) mod namesakes;
 pub(crate) mod overrides;

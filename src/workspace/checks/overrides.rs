@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::base::builtin;
 use crate::base::problem::{Problem, Problems};
 use crate::base::span::Source;
-use crate::inventory::origin::outdated_copy_warning;
+use crate::inventory::origin::outdated_copy;
 use crate::playbook::expand::{Resource, expand};
 use crate::playbook::resource::Kind;
 use crate::playbook::{self, Playbook};
@@ -15,9 +15,8 @@ use crate::report::error::Failure;
 use crate::workspace::Workspace;
 use crate::workspace::preview::{Preview, uniform_templates};
 
-/// Returns a warning for each user's copy of a built-in file, if the built-in file has changed since the copy
-/// was made.
-pub(crate) fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
+/// Returns an error for each outdated copy of a built-in file.
+fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
     let playbooks = workspace
         .playbooks
         .iter()
@@ -25,11 +24,11 @@ pub(crate) fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
     let playbooks = playbooks.map(|playbook| (format!("playbooks/{}.toml", playbook.name), &playbook.source));
     let templates =
         workspace.renderer.overrides().map(|(name, source)| (format!("templates/{name}"), source));
-    let warning = |(path, copy): (String, _)| outdated_copy_warning(&path, copy, builtin::text(&path)?);
-    playbooks.chain(templates).filter_map(warning).collect()
+    let error = |(path, copy): (String, _)| outdated_copy(&path, copy, builtin::text(&path)?);
+    playbooks.chain(templates).filter_map(error).collect()
 }
 
-/// Fails if the user's overrides drop a file that another file needs, or the authentication of an application.
+/// Fails if the user's overrides are outdated, or drop a file that another file needs.
 ///
 /// Only commands that roll out configuration call this, so that `status`, `switchover` and `restore` work
 /// during an outage.
@@ -44,42 +43,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
 
 /// Returns the errors that the user's overrides cause.
 pub(crate) fn errors(workspace: &Workspace) -> Vec<Problem> {
-    [missing_files(workspace), missing_authentication(workspace), super::ignored_keys::errors(workspace)]
-        .concat()
-}
-
-/// Returns an error for each application that the Kubernetes ingress would serve without its authentication,
-/// because the user's copy of a template omits the middleware. The edge makes this check on its nodes.
-fn missing_authentication(workspace: &Workspace) -> Vec<Problem> {
-    let inventory = &workspace.inventory;
-    if !inventory.ingress.enabled.on() || workspace.renderer.overrides().next().is_none() {
-        return Vec::new();
-    }
-    let (preview, mut problems) = (Preview::new(workspace), Vec::new());
-    for app in inventory.enabled_tables("app") {
-        let has_users = app.values["basic_auth"].as_object().is_some_and(|users| !users.is_empty());
-        let keys = [("basic_auth", has_users), ("forward_auth", app.values["forward_auth"].is_string())];
-        let name = app.text("name");
-        let id = format!("cluster/manifest:{name}");
-        let Some(resource) = workspace.resources.iter().find(|resource| *resource.id == *id) else {
-            continue;
-        };
-        for (key, _) in keys.into_iter().filter(|(_, is_set)| *is_set) {
-            let middleware = format!("app-{name}_{}@file", key.replace('_', "-"));
-            // Rendering errors are reported by `validate` and by the planner.
-            let is_omitted = |template: &&str| {
-                preview.render(resource, template).is_ok_and(|text| !text.contains(&middleware))
-            };
-            if let Some(template) = resource.kind.manage().templates().into_iter().find(is_omitted) {
-                let message = format!("the ingress would ignore `{key}`, and serve {name} to everybody");
-                let hint = format!(
-                    "update or delete your copies of the templates {template} and edge/middlewares.j2"
-                );
-                problems.push(inventory.problem("HAC-E266", &app.path_of(key), message).help(hint));
-            }
-        }
-    }
-    problems
+    [outdated_copies(workspace), missing_files(workspace)].concat()
 }
 
 /// Returns an error for each file that is missing because of an override. A file is missing if a rendered

@@ -29,7 +29,7 @@ count_steps() {
 
 # make_work DIR STEPS HOSTS: writes the inventory, playbook, templates and manual scripts to DIR.
 make_work() {
-    local dir=$1 steps=$2 count=$3
+    local dir=$1 steps=$2 count=$3 marker
     rm -rf "$dir"
     mkdir -p "$dir"/{playbooks,templates,probe,first}
     count_steps "$steps"
@@ -39,6 +39,8 @@ make_work() {
     # The generated base.toml replaces the built-in playbook of the same name. Every host has the
     # role "base", so the workload runs everywhere and nothing else does.
     write_playbook >"$dir/playbooks/base.toml"
+    marker=$({ "$BINARY" --json validate -f "$dir/cluster.toml" || :; } | jq -r '.help // empty' | grep -o 'based_on = "[0-9a-f]*"')
+    sed -i "s/^\[playbook\]$/&\n$marker/" "$dir/playbooks/base.toml"
     write_by_hand "$dir"
     [[ ! -e $OUT/secrets.toml ]] || cp -p "$OUT/secrets.toml" "$dir/"
 }
@@ -65,8 +67,6 @@ write_inventory() {
     cat <<END
 [cluster]
 name = "bench"
-# The workload replaces the base playbook, and is not a copy of it.
-acknowledged_warnings = ["HAC-W151"]
 
 [network]
 subnet      = "$SUBNET"

@@ -200,10 +200,7 @@ fn check_patronictl_edit(stage: &mut Stage) -> Result {
 fn check_invalid_value(stage: &mut Stage) -> Result {
     let name = "templates/patroni/dcs.json.j2";
     let text = read(&repository_root().join(name))?;
-    let override_path = stage.workdir.path(name);
-    std::fs::create_dir_all(override_path.parent().ok_or("no parent directory")?)
-        .map_err(|e| e.to_string())?;
-    stage.workdir.write(name, &text.replace("\"4GB\"", "\"4Gb\""))?;
+    let override_path = stage.workdir.write_copy(name, &text.replace("\"4GB\"", "\"4Gb\""))?;
     let applied = stage.hacluster(&["apply", "--auto-approve"]);
     std::fs::remove_file(&override_path).map_err(|e| e.to_string())?;
     let applied = applied?;

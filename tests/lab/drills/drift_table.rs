@@ -71,7 +71,7 @@ fn detect_and_repair_all(stage: &mut Stage) -> Result<String> {
 
 fn is_reported(kind: &ManualChange, findings: &[Value]) -> bool {
     findings.iter().any(|finding| {
-        let messages = finding["what"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let messages = finding["differences"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let text = format!(
             "{} {}",
             finding["id"].as_str().unwrap_or_default(),

@@ -103,7 +103,7 @@ fn install_timer(stage: &Stage) -> Result {
     };
     let refused = install("--metrics cluster.toml/a.prom")?;
     ensure!(refused.status == 1 && refused.stderr.contains("cannot write metrics"), "{}", refused.describe());
-    let bad_mailer = install("--tell no-such-mailer")?;
+    let bad_mailer = install("--notify no-such-mailer")?;
     ensure!(
         bad_mailer.status == 1 && bad_mailer.stderr.contains("the test message"),
         "{}",

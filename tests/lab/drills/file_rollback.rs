@@ -141,17 +141,15 @@ fn write_playbook_without_checks(stage: &Stage, playbook: &str) -> Result {
         line.split_once(", validate = ").map_or(line.clone(), |(head, _)| format!("{head} }}"))
     };
     let text: Vec<String> = text.lines().map(strip_checks).collect();
-    fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|e| e.to_string())?;
-    stage.workdir.write(playbook, &text.join("\n")).map(drop)
+    stage.workdir.write_copy(playbook, &text.join("\n")).map(drop)
 }
 
 /// Applies the edit, checks the rollback, and returns the longest service outage in seconds.
 fn check_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Result<f64> {
     let text = read(&repository_root().join("templates").join(bad.template))?;
     ensure!(text.contains(bad.from), "{} has no '{}'", bad.template, bad.from);
-    let override_path = stage.workdir.path("templates").join(bad.template);
-    fs::create_dir_all(override_path.parent().ok_or("no parent directory")?).map_err(|e| e.to_string())?;
-    fs::write(&override_path, text.replace(bad.from, bad.to)).map_err(|e| e.to_string())?;
+    let override_path =
+        stage.workdir.write_copy(&format!("templates/{}", bad.template), &text.replace(bad.from, bad.to))?;
     let hash_files = format!("cat {} | sha256sum", bad.file);
     if !bad.check_error.is_empty() {
         let refused = stage.expect(1, &["plan"])?.combined();

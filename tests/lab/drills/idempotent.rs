@@ -63,7 +63,7 @@ fn ensure_json_plan_empty(stage: &mut Stage) -> Result {
     let unexpected = rows.iter().find(|r| matches!(r["type"].as_str(), Some("planned_change" | "deferred")));
     ensure!(unexpected.is_none(), "the text plan is empty, but the JSON has: {unexpected:?}");
     let summary = rows.iter().find(|r| r["type"] == "plan_summary").ok_or("no plan_summary")?;
-    let numbers = ["add", "change", "remove", "later"].map(|n| summary[n].as_u64());
+    let numbers = ["add", "change", "remove", "known_after_apply"].map(|n| summary[n].as_u64());
     ensure!(numbers == [Some(0); 4], "plan_summary: {summary}");
     Ok(())
 }

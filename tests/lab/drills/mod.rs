@@ -286,7 +286,6 @@ const OTHERS: &[&[Drill]] = &[
     regions::DRILLS,
     rehearsal::DRILLS,
     rejoin::DRILLS,
-    releases::JSON,
     releases::UPGRADES,
     replica_pair::DRILLS,
     reset::DRILLS,

@@ -1,8 +1,6 @@
-//! Drills for upgrades from earlier releases, and for the JSON output that their users' scripts
-//! read.
+//! Drills for upgrades from earlier releases.
 //!
-//! With `HACLUSTER_LAB_RECORD_RELEASE=1`, an upgrade drill saves the earlier release's JSON output and
-//! stored files in `tests/compat`.
+//! With `HACLUSTER_LAB_RECORD_RELEASE=1`, a drill saves the earlier release's stored files in `tests/compat`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,9 +10,9 @@ use super::restored::wait_for_first_backup;
 use crate::command::{Result, TimedCommand, ensure};
 use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
-use crate::json_fields::{RELEASES, broken_fields};
 use crate::lab::{HOSTS, repository_root, seconds};
 use crate::operator_dir::read;
+use crate::releases::{LAST_RELEASE, RELEASES};
 use crate::runner::Drill;
 use crate::stage::Stage;
 use crate::tier::Tier;
@@ -40,46 +38,10 @@ pub const UPGRADES: &[Drill] = &[
     upgrade_drill("upgrade-from-112e3be", |stage| upgrade(stage, RELEASES[1])),
     upgrade_drill("upgrade-from-9009f3a2", |stage| upgrade(stage, RELEASE_0_2_0)),
     upgrade_drill("upgrade-from-c5a994d0", |stage| upgrade(stage, RELEASE_0_3_0)),
+    upgrade_drill("upgrade-from-eb791a2c", |stage| upgrade(stage, LAST_RELEASE)),
 ];
-
-pub const JSON: &[Drill] = &[Drill {
-    name: "json-fields",
-    cases: &[],
-    tier: Tier::Quick,
-    start_state: StartState::Applied,
-    modifies_hosts: false,
-    expected: "every JSON field of the earlier releases is still there, with the same type",
-    run: |stage| stage.as_second_operator(json_fields),
-}];
 
 const APPLY: &[&str] = &["apply", "--auto-approve"];
-
-/// The name of each JSON sample, its command and its exit status, on a converged cluster.
-const CONVERGED: [(&str, &[&str], i32); 6] = [
-    ("status", &["status"], 0),
-    ("lock-status", &["lock", "status"], 0),
-    ("secrets-list", &["secrets", "list"], 0),
-    ("plan", &["plan"], 0),
-    ("drift-check", &["drift-check"], 0),
-    ("apply", APPLY, 0),
-];
-
-/// The name, command and exit status of each JSON sample that is taken after `PLAYBOOK` is added.
-const PENDING: [(&str, &[&str], i32); 3] = [
-    ("plan-changes", &["plan", "--detailed-exitcode"], 2),
-    ("drift-check-pending", &["drift-check"], 3),
-    ("apply-changes", APPLY, 0),
-];
-
-const PLAYBOOK: &str = r#"[playbook]
-name  = "sample"
-title = "a sample directory"
-on    = "patroni"
-
-[[step]]
-name      = "directory"
-directory = { path = "/srv/sample" }
-"#;
 
 /// A script that records whether PostgreSQL on the host is in recovery each time the host gets the
 /// VIP.
@@ -96,43 +58,6 @@ systemd-run --quiet --unit=watch-vip --property=RuntimeMaxSec=1800 sh /run/watch
 
 fn fixtures(release: &str) -> PathBuf {
     repository_root().join("tests/compat").join(release)
-}
-
-fn json_fields(stage: &mut Stage) -> Result<String> {
-    let outputs = json_outputs(stage)?;
-    // Whether a command prints problems and remarks depends on the inventory, so every comparison gets
-    // an example of each.
-    stage.workdir.write("invalid.toml", "[cluster]\nnmae = \"cold\"\n")?;
-    let problems = stage.expect(1, &["--json", "--file", "invalid.toml", "validate"])?.stdout;
-    let lines = outputs.iter().flat_map(|(_, output)| output.lines());
-    let remarks: Vec<&str> = lines.filter(|line| line.contains(r#""type":"remark""#)).collect();
-    let mut broken = Vec::new();
-    for release in RELEASES {
-        for (name, output) in &outputs {
-            let sample = read(&fixtures(release).join(format!("json/{name}.jsonl")))?;
-            let output = format!("{output}{problems}{}", remarks.join("\n"));
-            let fields = broken_fields(release, &sample, &output).into_iter();
-            broken.extend(fields.map(|field| format!("{name} of {release}: {field}")));
-        }
-    }
-    ensure!(broken.is_empty(), "{}", broken.join("\n"));
-    Ok(format!("{} commands against {} releases", outputs.len(), RELEASES.len()))
-}
-
-/// Runs the command of every JSON sample, and leaves the cluster unchanged.
-fn json_outputs(stage: &mut Stage) -> Result<Vec<(&'static str, String)>> {
-    let run = |stage: &mut Stage, (name, arguments, status): (&'static str, &[&str], i32)| {
-        stage.expect(status, &[&["--json"], arguments].concat()).map(|output| (name, output.stdout))
-    };
-    let mut outputs = CONVERGED.into_iter().map(|sample| run(stage, sample)).collect::<Result<Vec<_>>>()?;
-    fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|error| error.to_string())?;
-    let playbook = stage.workdir.write("playbooks/sample.toml", PLAYBOOK)?;
-    for sample in PENDING {
-        outputs.push(run(stage, sample)?);
-    }
-    fs::remove_file(playbook).map_err(|error| error.to_string())?;
-    stage.expect(0, APPLY)?;
-    Ok(outputs)
 }
 
 /// Returns the program of an earlier release, which is built on first use.
@@ -156,12 +81,17 @@ pub(super) fn with_release<T>(
 
 fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
     let restore_target = with_release(stage, release, |stage| apply_earlier_release(stage, release))?;
+    if release == RELEASES[0] {
+        // The upgrade step for the names of the first release.
+        with_release(stage, RELEASES[4], |stage| stage.expect(0, &["fmt", "--upgrade"]))?;
+    }
     stage.expect(0, &["history"]).and_then(|history| {
         ensure!(history.stdout.contains(" apply"), "the earlier runs are missing: {}", history.describe());
         Ok(())
     })?;
     let refusal = stage.expect(1, &["apply", "old.plan"])?;
     let expected = match release {
+        LAST_RELEASE => "0.4.0",
         RELEASE_0_3_0 => "0.3.0",
         RELEASE_0_2_0 => "0.2.0",
         _ => "0.1.0",
@@ -214,20 +144,15 @@ fn apply_earlier_release(stage: &mut Stage, release: &str) -> Result<Option<Stri
 }
 
 fn record(stage: &mut Stage, directory: &Path) -> Result {
-    let mut files: Vec<(String, String)> =
-        json_outputs(stage)?.into_iter().map(|(name, text)| (format!("json/{name}.jsonl"), text)).collect();
-    for (name, arguments) in [("validate", &["validate"][..]), ("explain-faults", &["explain", "faults"])] {
-        let output = stage.expect(0, &[&["--json"], arguments].concat())?;
-        files.push((format!("json/{name}.jsonl"), output.stdout));
-    }
-    // Record the newest journal as the sample, because it is short: its run only removed one directory.
+    let mut files = Vec::new();
+    // The newest journal is short, because its run has changed one setting.
+    stage.workdir.edit("[postgres]\n", "[postgres]\nmaximum_lag_on_failover = 2097152\n")?;
+    stage.expect(0, APPLY)?;
     let journal = "cat \"$(find state -name '*.jsonl' | sort | tail -n 1)\"";
     let journal = stage.workdir.shell(&stage.lab, seconds(10), journal)?.run()?.ok()?.stdout;
     files.push(("journal.jsonl".to_owned(), journal));
     files.push(("ledger.json".to_owned(), stage.lab.sh("node1", "cat /var/lib/hacluster/ledger.json")?));
-    files.push(("saved.plan".to_owned(), read(&stage.workdir.path("old.plan"))?));
     files.push(("stored-secrets.toml".to_owned(), read(&stage.workdir.path("secrets.toml"))?));
-    fs::create_dir_all(directory.join("json")).map_err(|error| error.to_string())?;
     let cache = stage.lab.cache.to_string_lossy();
     files.iter().try_for_each(|(name, text)| {
         let text = text.replace(&*cache, "~/.cache/hacluster-lab");

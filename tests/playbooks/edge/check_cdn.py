@@ -1,11 +1,10 @@
-"""Sends requests to an edge with `trusted_proxies_only`: check_cdn.py DIRECTORY PROGRAM CHECK.
+"""Sends requests to an edge with `trusted_proxies_only`: check_cdn.py DIRECTORY PROGRAM.
 
-DIRECTORY holds the files that are rendered for cdn.toml, and CHECK is the command of the step refuses-direct-clients.
+DIRECTORY holds the files that are rendered for cdn.toml.
 """
 
 import http.client
 import ssl
-import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -13,7 +12,7 @@ from pathlib import Path
 import proxy
 import servers
 
-DIRECTORY, PROGRAM, CHECK = Path(sys.argv[1]), sys.argv[2], sys.argv[3]
+DIRECTORY, PROGRAM = Path(sys.argv[1]), sys.argv[2]
 CDN, STRANGER, NODE = "127.0.0.9", "127.0.0.2", "192.168.15.102"
 CHALLENGE = "/.well-known/acme-challenge/token"
 
@@ -59,12 +58,6 @@ class Origin(unittest.TestCase):
         for url in ["http://127.0.0.1:8406/ping", "http://192.168.15.101:8405/metrics"]:
             self.assertEqual(proxy.edge.curl("--interface", STRANGER, url).returncode, 0, url)
         self.assertEqual(proxy.edge.differences(), [])
-
-    def test_apply_notices_whether_direct_clients_are_refused(self):
-        self.assertEqual(subprocess.run(["sh", "-c", CHECK]).returncode, 0)
-        admitted = subprocess.run(["sh", "-c", CHECK.replace("127.255.255.254", CDN)], capture_output=True, text=True)
-        self.assertEqual(admitted.returncode, 1)
-        self.assertIn("does not refuse", admitted.stdout)
 
 
 servers.serve("certbot", 8402)

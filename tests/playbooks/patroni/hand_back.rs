@@ -10,7 +10,10 @@ use super::Cluster;
 const STUBS: [(&str, &str); 3] = [
     ("curl", "#!/bin/sh\ncat \"$HERE/cluster\""),
     ("patronictl", "#!/bin/sh\necho \"$@\" >>\"$HERE/told\""),
-    ("runuser", "#!/bin/sh\ncase $* in *datallowconn*) printf 'app\\0' ;; *) printf %s \"$UNLOGGED\" ;; esac"),
+    (
+        "runuser",
+        "#!/bin/sh\ncase $* in *datallowconn*) printf 'app\\0' ;; *) printf %s \"$UNLOGGED\" ;; esac",
+    ),
 ];
 
 /// Runs the script once for each of up to seven simulated minutes, and returns the minute and the
@@ -33,7 +36,13 @@ fn switchover_with_unlogged(members: &str, tables: &str) -> Option<(usize, Strin
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
     (1..=7).find_map(|minute| {
         let mut run = Command::new("python3");
-        let output = run.env("UNLOGGED", tables).arg(dir.join("hand-back")).env("PATH", &path).env("HERE", dir).output().unwrap();
+        let output = run
+            .env("UNLOGGED", tables)
+            .arg(dir.join("hand-back"))
+            .env("PATH", &path)
+            .env("HERE", dir)
+            .output()
+            .unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() || error.contains("empty the unlogged tables sessions"), "{error}");
         let calls = fs::read_to_string(dir.join("told")).ok()?;

@@ -26,33 +26,11 @@ pub(crate) async fn check_plan(workspace: &Workspace, observed: &ObservedState) 
         return Err(Failure::new(Reason::Unsafe, message)
             .hint("use the current inventory, or promote the region before you remove [dr]"));
     }
-    check_templates(workspace)?;
     let has_slot = |slot: String| config.is_some_and(|config| config["slots"].get(slot).is_some());
     if other_regions(inventory).all(|(_, region)| has_slot(region_slot(region))) {
         return Ok(());
     }
     check_first_apply(workspace).await
-}
-
-/// Fails if the user's copy of a template predates `[dr]`, because it would make a standby region writable.
-fn check_templates(workspace: &Workspace) -> Result<(), Failure> {
-    let required = [
-        ("patroni/config.yml.j2", "is_bootstrap"),
-        ("patroni/dcs.json.j2", "standby_cluster"),
-        ("patroni/may-lead.j2", "may-promote"),
-    ];
-    for (name, word) in required.into_iter().filter(|_| workspace.inventory.has_built_in("dr")) {
-        if !workspace.renderer.text(name).is_some_and(|text| text.contains(word)) {
-            return Err(Failure::new(
-                Reason::Unsafe,
-                format!("your copy of the template {name} does not support [dr]"),
-            )
-            .hint(format!(
-                "merge the lines around `{word}` from the built-in template, or delete the copy"
-            )));
-        }
-    }
-    Ok(())
 }
 
 async fn check_first_apply(workspace: &Workspace) -> Result<(), Failure> {

@@ -20,6 +20,7 @@ const RENEWAL_DAYS: u64 = 30;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct CertificateExpiry {
     /// The certificate's expiry date, such as `2027-03-19`.
+    #[serde(rename = "expires")]
     ends: String,
     days_left: u64,
     expired: bool,

@@ -29,8 +29,10 @@ pub(crate) struct Backup {
     #[serde(skip)]
     completed: Timestamp,
     /// The size of the database in bytes.
+    #[serde(rename = "database_bytes")]
     pub size: u64,
     /// The space that the backup takes in the repository, in bytes.
+    #[serde(rename = "repository_bytes")]
     pub kept: u64,
 }
 
@@ -55,7 +57,7 @@ pub(crate) struct UnusableBackup {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Backups {
     /// The component that owns the instance, or `None` for the Patroni cluster.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "component", skip_serializing_if = "Option::is_none")]
     pub of: Option<String>,
     #[serde(rename = "backups")]
     pub rows: Vec<Backup>,
@@ -64,6 +66,7 @@ pub(crate) struct Backups {
     #[serde(skip)]
     pub damaged_label: Option<String>,
     /// The progress of the running backup in percent, if one is running.
+    #[serde(rename = "progress_percent")]
     pub running: Option<u64>,
     /// The recoverable ranges, or `None` if the WAL archive was not read.
     #[serde(skip)]

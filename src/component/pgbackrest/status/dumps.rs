@@ -14,11 +14,13 @@ const SCRIPT: &str = "/usr/local/sbin/dump-databases";
 /// A summary of the dump files of one database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct DumpSummary {
+    #[serde(rename = "database")]
     pub of: String,
     /// The UTC timestamp in the newest file's name, such as `2026-12-20T030000`.
     pub newest: String,
     /// The size of the newest file in bytes.
     pub size: u64,
+    #[serde(rename = "count")]
     pub kept: usize,
 }
 

@@ -130,7 +130,7 @@ fn add_status_line(line: &str, now: u64, section: &mut StatusSection, newest: &m
                 "name": name, "time": time, "backup": backup, "rows": number(rows), "megabytes": number(megabytes),
                 "seconds": number(seconds),
             });
-            push_value(section, "trial_restores", report);
+            push_value(section, "restore_tests", report);
         }
         _ => {}
     }
@@ -176,7 +176,7 @@ mod tests {
         let lines =
             [("restore test", "cold 3 days ago: 12345 rows, 23 MB, 7 s".to_owned(), LineSeverity::Normal)];
         assert_eq!(section.lines, lines);
-        assert_eq!(section.values["trial_restores"][0]["rows"], 12345);
+        assert_eq!(section.values["restore_tests"][0]["rows"], 12345);
         assert_eq!(section.values["newest_backups"][0]["name"], "cold");
     }
 }

@@ -34,9 +34,7 @@ const PLAYBOOK: &str = "playbooks/keepalived.toml";
 const TRUNCATION_STEP: usize = 4;
 
 fn override_template(stage: &Stage, text: &str) -> Result {
-    let path = stage.workdir.path("templates").join(TEMPLATE);
-    fs::create_dir_all(path.parent().ok_or("no parent directory")?).map_err(|e| e.to_string())?;
-    fs::write(&path, text).map_err(|e| e.to_string())
+    stage.workdir.write_copy(&format!("templates/{TEMPLATE}"), text).map(drop)
 }
 
 fn invalid_config_is_never_installed(stage: &mut Stage) -> Result<String> {
@@ -60,8 +58,7 @@ fn invalid_config_is_never_installed(stage: &mut Stage) -> Result<String> {
     ensure_contains(&linted, &["virtual_rooter_id"])?;
     let builtin = read(&repository_root().join(PLAYBOOK))?;
     ensure!(builtin.contains("lint = \"keepalived\", "), "{PLAYBOOK} has no lint to take away");
-    fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|e| e.to_string())?;
-    stage.workdir.write(PLAYBOOK, &builtin.replace("lint = \"keepalived\", ", ""))?;
+    stage.workdir.write_copy(PLAYBOOK, &builtin.replace("lint = \"keepalived\", ", ""))?;
     let checked = stage.expect(1, &APPLY)?;
     ensure_contains(&checked, &["the validation command rejected the new content"])?;
     let after = stage.lab.on_all(&HOSTS, show_state)?;

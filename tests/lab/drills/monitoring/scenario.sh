@@ -293,7 +293,7 @@ frozen_services() {
     lab enter node3 sh -c "$signal=STOP"
     hacluster --json status >status.json && status=0 || status=$?
     lab enter node3 sh -c "$signal=CONT"
-    jq -e 'select(.state) | .state != "down" and (.members[] | select(.host == "node3") | .health == "unknown")' status.json >/dev/null
+    jq -e 'select(.state) | .state != "down" and (.members[] | select(.host == "node3") | .healthy == null)' status.json >/dev/null
     [[ $status == 4 ]]
     within 120 hacluster status
     lab enter node3 systemctl kill --signal=STOP hacluster-blackbox-exporter

@@ -138,7 +138,7 @@ etcd_alarm() {
         ! etcdctl put /drill 1; sed -i '\$d' \$file; systemctl restart etcd-patroni@$node"
     eventually prints 2 NOSPACE hacluster status
     prints 2 'impossible: etcd has the alarm NOSPACE' hacluster status
-    status '.troubles[]' | grep -o '`etcdctl [^`]*`' | tr -d '`' >commands
+    status '.problems[]' | grep -o '`etcdctl [^`]*`' | tr -d '`' >commands
     while read -r command; do on "$node" "$command" </dev/null; done <commands
     is_healthy
     has_incident "$since" '(.summary | contains("alarm NOSPACE")) and (.is_ongoing | not)'

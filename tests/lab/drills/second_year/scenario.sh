@@ -32,12 +32,12 @@ is_healthy() {
         eventually prints 0 ': healthy.' hacluster status
 }
 status() { { hacluster --json status || :; } | jq -r "select(.type == \"status\") | $1"; }
-reports() { prints 0 "$1" status '.troubles[]'; }
+reports() { prints 0 "$1" status '.problems[]'; }
 primary() { eventually curl -qsf -m 5 --noproxy '*' --cacert ca.crt "https://$VIP:8008/primary" | jq -er .patroni.name; }
 replica() { case $(primary) in node1) echo node2 ;; node2) echo node3 ;; *) echo node1 ;; esac }
 make_primary() { [[ $(primary) == "$1" ]] || { hacluster switchover "$1" --auto-approve && is_healthy; }; }
 # follow TEXT: runs the command that `status` prints and that contains the text.
-follow() { eval "$(status '.troubles[]' | grep -o '`hacluster [^`]*`' | tr -d '`' | grep -F -m 1 -e "$1" || echo false)"; }
+follow() { eval "$(status '.problems[]' | grep -o '`hacluster [^`]*`' | tr -d '`' | grep -F -m 1 -e "$1" || echo false)"; }
 has_all_rows() { for host in "${HOSTS[@]}"; do [[ $(sql_on "$host" 'select count(*) from rows') == "$(sql 'select count(*) from rows')" ]] || return; done; }
 has_backup() { prints 0 full hacluster backup list && on nas '! systemctl list-jobs | grep -q pgbackrest-backup'; }
 

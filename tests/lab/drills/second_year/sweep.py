@@ -169,7 +169,7 @@ KINDS = [
 
 
 def follow_printed_commands():
-    for command in dict.fromkeys(re.findall(r"run `(hacluster (?!apply)[^`]*)`", "\n".join(status()["troubles"]))):
+    for command in dict.fromkeys(re.findall(r"run `(hacluster (?!apply)[^`]*)`", "\n".join(status()["problems"]))):
         print("  following:", command, file=sys.stderr)
         run("sh", "-c", command)
 
