@@ -55,15 +55,25 @@ struct StoredCaRotation {
 
 type Values = BTreeMap<String, String>;
 
-/// Parses TOML. The error is only a 1-based line number, because the parser's message could quote a
-/// secret.
-fn parse_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, usize> {
+/// Parses TOML. The error is a 1-based line number and a cause that quotes nothing from the file.
+fn parse_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, (usize, String)> {
     // Normalize line endings first. The TOML parser keeps CRLF inside multi-line strings, which would alter
     // the CA certificate.
     let text = Secret::new(plain_file::normalized(text));
     let text = text.expose();
-    toml::from_str(text)
-        .map_err(|error| error.span().map_or(1, |span| text[..span.start].matches('\n').count() + 1))
+    let line =
+        |error: &toml::de::Error| error.span().map_or(1, |span| text[..span.start].matches('\n').count() + 1);
+    let document =
+        toml::de::Deserializer::parse(text).map_err(|error| (line(&error), error.message().to_owned()))?;
+    T::deserialize(document).map_err(|error| {
+        // Serde quotes the offending key or value before the part that it expected.
+        let cause = match error.message().rsplit_once(", expected ") {
+            Some((_, expected)) => format!("expected {expected}"),
+            None if error.message().starts_with("missing field") => error.message().to_owned(),
+            None => "invalid value".to_owned(),
+        };
+        (line(&error), cause)
+    })
 }
 
 pub(super) fn version(text: &str) -> u32 {
@@ -71,7 +81,7 @@ pub(super) fn version(text: &str) -> u32 {
 }
 
 pub(super) fn parse_values(text: &str) -> Result<BTreeMap<String, Secret>, usize> {
-    Ok(wrap_values(parse_toml::<Values>(text)?))
+    Ok(wrap_values(parse_toml::<Values>(text).map_err(|(line, _)| line)?))
 }
 
 pub(super) fn serialize_values(secrets: &Secrets) -> std::io::Result<Secret> {
@@ -86,7 +96,7 @@ fn expose_values(secrets: &Secrets) -> Values {
     secrets.values.iter().map(|(name, value)| (name.clone(), value.expose().to_owned())).collect()
 }
 
-pub(super) fn parse(text: &str) -> Result<Secrets, usize> {
+pub(super) fn parse(text: &str) -> Result<Secrets, (usize, String)> {
     let disk: StoredSecrets = parse_toml(text)?;
     Ok(Secrets {
         authority: CertificateAuthority {

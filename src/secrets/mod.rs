@@ -84,9 +84,10 @@ pub enum SecretsError {
     Io { path: String, source: std::io::Error },
     #[error("{path}: readable by others (mode {mode:04o}); run `chmod 600 {path}`")]
     Permissions { path: String, mode: u32 },
-    /// The file cannot be parsed. The parser's message is omitted, because it could quote a secret.
-    #[error("{path}:{line}: not a secrets file; restore it from a backup")]
-    Format { path: String, line: usize },
+    #[error(
+        "{path}:{line}: invalid secrets file: {cause}; correct the line, or restore the file from a backup"
+    )]
+    Format { path: String, line: usize, cause: String },
     #[error("both {plain} and {sealed} exist; remove the older one")]
     BothFormsExist { plain: String, sealed: String },
     #[error("{path} already exists; nothing was written")]

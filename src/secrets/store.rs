@@ -110,8 +110,11 @@ impl SecretsStore {
             }
         };
         NewerFormat::check(path.display(), file_format::version(text.expose()), file_format::VERSION)?;
-        file_format::parse(text.expose())
-            .map_err(|line| SecretsError::Format { path: path.display().to_string(), line })
+        file_format::parse(text.expose()).map_err(|(line, cause)| SecretsError::Format {
+            path: path.display().to_string(),
+            line,
+            cause,
+        })
     }
 
     fn decrypt(&self, file: &[u8]) -> Result<Secret, SecretsError> {

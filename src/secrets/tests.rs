@@ -59,7 +59,13 @@ fn a_plaintext_file_is_private_and_create_never_overwrites_it() {
     fs::write(store.path(), "authority_key = \"hunter2\"\noops\n").unwrap();
     fs::set_permissions(store.path(), fs::Permissions::from_mode(0o600)).unwrap();
     let error = store.load().unwrap_err().to_string();
-    assert!(error.ends_with("secrets.toml:2: not a secrets file; restore it from a backup"), "{error}");
+    assert!(error.contains("secrets.toml:2: invalid secrets file: key with no value"), "{error}");
+    fs::write(store.path(), "version = \"hunter2\"\n").unwrap();
+    let error = store.load().unwrap_err().to_string();
+    assert!(
+        error.contains(":1: invalid secrets file: expected u32;") && !error.contains("hunter2"),
+        "{error}"
+    );
 }
 
 #[test]

@@ -17,7 +17,7 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         | "monitoring/client.curl.j2" => by_line(backslash_words),
         "compose/env.j2" | "coolify/env.j2" => by_line(dotenv),
         "kamal/authorized_keys.j2" | "coolify/authorized_keys.j2" => by_line(|line| vec![line.to_owned()]),
-        "pgcat/pgcat.toml.j2" => yaml(&serde_json::to_string(&text.parse::<toml::Table>().unwrap()).unwrap()),
+        "pgcat/pgcat.toml.j2" => json(&serde_json::to_string(&text.parse::<toml::Table>().unwrap()).unwrap()),
         // Parse each line twice, because Sentinel rewrites its configuration without quotes and reads it
         // again.
         "sentinel/sentinel.conf.j2" => by_line(|line| backslash_words(&backslash_words(line).join(" "))),
@@ -42,8 +42,7 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
                 |value: String| if value.starts_with("# Managed") { yaml(&value) } else { vec![value] };
             yaml(text).into_iter().flat_map(inner).collect()
         }
-        // JSON allows these characters unescaped, and YAML does not.
-        _ if extension == "json" => yaml(&text.replace('\u{fffe}', "\\ufffe").replace('\u{ffff}', "\\uffff")),
+        _ if extension == "json" => json(text),
         _ if ["yaml", "yml"].contains(&extension) || template == "pihole/login.j2" => yaml(text),
         _ if template == "sh" || text.starts_with("#!/bin/") => by_line(shell_words),
         // Any other format is safe only for values without special characters.
@@ -71,6 +70,11 @@ fn dotenv(line: &str) -> Vec<String> {
         });
     }
     vec![name.to_owned(), value]
+}
+
+/// JSON is YAML, except that it allows two more characters unescaped.
+fn json(text: &str) -> Vec<String> {
+    yaml(&text.replace('\u{fffe}', "\\ufffe").replace('\u{ffff}', "\\uffff"))
 }
 
 fn ini(line: &str) -> Vec<String> {
