@@ -261,8 +261,8 @@ overload() {
     local half end outages=0
     find_roles
     start_clients
-    on_all "systemd-run -q --collect --unit drill-load -p RuntimeMaxSec=$((OVERLOAD_SECONDS + 60)) sh -c 'while :; do :; done'"
-    cut -d : -f 5 pgpass | timeout $((OVERLOAD_SECONDS + 60)) /usr/bin/python3 "$here/connection_storm.py" $VIP "$OVERLOAD_SECONDS" >storm.txt &
+    on_all "systemd-run -q --collect --unit drill-load -p RuntimeMaxSec=$((OVERLOAD_SECONDS + 300)) sh -c 'while :; do :; done'"
+    cut -d : -f 5 pgpass | timeout $((OVERLOAD_SECONDS + 300)) /usr/bin/python3 "$here/connection_storm.py" $VIP "$OVERLOAD_SECONDS" >storm.txt &
     clients+=($!)
     for half in 1 2; do
         ((half == 1)) || lab latency 200 "$primary,$VIP" "${standbys[@]}"
