@@ -11,6 +11,8 @@ from pathlib import Path
 from hacluster_node import Failure, Json, capture, curl
 
 CONFIG = Path("/etc/hacluster/apps")
+# A client that waits for a reply learns only from a probe that its server has died, or that the VIP has moved.
+KEEPALIVES = ("time=10", "intvl=5", "probes=6")
 CA_FILES = {"/etc/hacluster/ca.crt": str(CONFIG / "ca.crt")}
 CA_BUNDLE = {"/etc/hacluster/ca-bundle.crt": "/etc/hacluster/app-trust/ca-bundle.crt"}
 MAX_REDIRECTS = 10
@@ -77,6 +79,7 @@ def docker_run(container: str, settings: Settings, options: list[str], command: 
         options, command = [*options, f"--entrypoint={entrypoint[0]}"], [*entrypoint[1:], *command]
     # The client stays attached, so the output goes to the journal of the calling unit.
     common = ["--rm", "--pull=never", "--log-driver=none", f"--name={container}", f"--env-file=/dev/fd/{variables}"]
+    common += [f"--sysctl=net.ipv4.tcp_keepalive_{name}" for name in KEEPALIVES]
     return ["docker", "run", *common, *process_options(settings), *mounts, *options, "--", settings["image"], *command]
 
 

@@ -158,6 +158,8 @@ case "$*" in
 *" info") cat "$HERE/info" ;;
 *repo-ls*archive/*) cat "$HERE/archive" ;;
 *repo-ls*) echo backup.manifest ;;
+server-ping*) ! grep -qsF -- "${3}" "$HERE/down" ;;
+*--reset-pg*" backup") ! test -e "$HERE/slow" || exit 56 ;;
 *verify) cat "$HERE/verify" ;;
 *" backup") ! { cat "$HERE/lock" && rm "$HERE/lock"; } 2>/dev/null || exit 50 ;;
 esac
@@ -169,6 +171,21 @@ const VALID_VERIFY_OUTPUT: &str = "  archiveId: 17-1, total WAL checked: 4, tota
 /// output. Returns whether it succeeded, its output and the pgBackRest calls.
 fn run_backup_script(action: &str, archive: &[&str], verify: &str) -> (bool, String, String) {
     run_script("backup", action, archive, &[("verify", verify)])
+}
+
+#[test]
+fn a_backup_does_not_wait_for_an_unreachable_member() {
+    let backups = |responses: &[(&str, &str)]| {
+        let (is_done, output, log) = run_script("backup", "diff", &[], responses);
+        assert!(is_done, "{output}");
+        let is_backup = |line: &&str| line.starts_with("--stanza=cold ") && line.ends_with(" backup");
+        log.lines().filter(is_backup).map(str::to_owned).collect::<Vec<_>>()
+    };
+    let whole = "--stanza=cold --type=diff --no-expire-auto backup";
+    let without = whole.replace("--type", "--reset-pg3-host --pg3-socket-path=/unreachable --type");
+    assert_eq!(backups(&[]), [whole]);
+    assert_eq!(backups(&[("down", "192.168.15.102")]), [&*without]);
+    assert_eq!(backups(&[("down", "192.168.15.102"), ("slow", "")]), [&*without, whole]);
 }
 
 /// Runs a script in the repository host's `/etc/pgbackrest`. `responses` replace the files of the stub.

@@ -81,7 +81,7 @@ fn ini(line: &str) -> Vec<String> {
     vec![line.split_once('=').map_or(line, |(_, value)| value).trim().to_owned()]
 }
 
-/// Returns all scalars. The data of a Kubernetes Secret is decoded, and so are URLs in it.
+/// Returns all scalars. The data of a Kubernetes Secret is decoded, and so are connection URLs.
 fn yaml(text: &str) -> Vec<String> {
     let mut values = Vec::new();
     for event in Parser::new_from_str(text) {
@@ -94,15 +94,22 @@ fn yaml(text: &str) -> Vec<String> {
             .ok()
             .filter(|_| matches!(style, ScalarStyle::Plain { .. }));
         match decoded.and_then(|bytes| String::from_utf8(bytes).ok()) {
-            Some(url) if url.starts_with("postgres://") => {
-                values.extend(split(&url, ":/@?#").iter().map(|part| percent_decode(part)));
-            }
+            Some(url) if is_url(&url) => values.extend(url_parts(&url)),
+            None if is_url(&value) => values.extend(url_parts(&value)),
             Some(decoded) => values.push(decoded),
             None if value.starts_with("hostssl ") => values.extend(hba_fields(&value)),
             None => values.push(value.into_owned()),
         }
     }
     values
+}
+
+fn is_url(text: &str) -> bool {
+    ["postgres://", "postgresql://", "redis://", "rediss://"].iter().any(|scheme| text.starts_with(scheme))
+}
+
+fn url_parts(url: &str) -> Vec<String> {
+    split(url, ":/@?#").iter().map(|part| percent_decode(part)).collect()
 }
 
 /// Reads `$$` as `$`. Any other `$` starts a variable.
