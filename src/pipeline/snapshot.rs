@@ -174,6 +174,12 @@ async fn run_preflight_checks(
     refusals.extend(requirements::removed_upgrade_copy(workspace, observed, chosen()));
     let changes: Vec<&Assessment> = chosen().collect();
     refusals.extend(disruption::refusals(&workspace.resources, &changes, observed));
+    refusals.extend(disruption::unfinished_changes(
+        &workspace.graph,
+        &workspace.resources,
+        &changes,
+        observed,
+    ));
     if disruption::moves_leader(GroupId::PATRONI, &workspace.resources, &changes, &observed.view) {
         refusals.extend(unlogged_tables::check_move(workspace, &observed.view, &reached.ok).await.err());
     }

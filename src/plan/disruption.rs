@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::graph::{Graph, NEEDS};
 use super::{Assessment, ObservedState};
 use crate::facts::View;
 use crate::playbook::expand::Resource;
@@ -108,6 +109,37 @@ pub(crate) fn refusals(
         format!("{why} (`--exclude {}` applies the rest)", Vec::from_iter(steps).join(","))
     };
     refused.into_iter().map(describe).collect()
+}
+
+/// Returns the reasons why a run would stop between a change on some hosts and the run-once step that completes it,
+/// because that step `needs` the change on an unreachable host too.
+pub(crate) fn unfinished_changes(
+    graph: &Graph,
+    resources: &[Resource],
+    changes: &[&Assessment],
+    observed: &ObservedState,
+) -> Vec<String> {
+    let is_changed = |index: &usize| changes.iter().any(|change| change.index == *index);
+    let mut reasons = BTreeMap::new();
+    for node in graph.order.iter().filter(|_| !observed.unreachable.is_empty()) {
+        let once = graph.dag[*node].resource_index().filter(|index| resources[*index].once.is_some());
+        let Some(step) = once.filter(is_changed).map(|index| &resources[index]) else { continue };
+        let needed = graph.predecessors(*node).filter(|(_, edge)| edge.why == NEEDS);
+        let needed: Vec<usize> = needed.filter_map(|(from, _)| graph.dag[from].resource_index()).collect();
+        let mut hosts = needed.iter().filter_map(|index| resources[*index].host());
+        if let Some(absent) = hosts.find(|host| observed.unreachable.contains_key(*host))
+            && needed.iter().any(is_changed)
+        {
+            let Resource { playbook, step, .. } = step;
+            reasons.entry(playbook).or_insert_with(|| {
+                format!(
+                    "{playbook}/{step} needs the changes of {playbook} on {absent} too \
+                     (to apply the rest, undo the edit of the inventory or the secrets file)"
+                )
+            });
+        }
+    }
+    reasons.into_values().collect()
 }
 
 fn refusal(

@@ -80,6 +80,10 @@ impl ResourceKind for EtcdPassword {
         self.user.clone()
     }
 
+    fn is_required_by_other_playbooks(&self) -> bool {
+        false
+    }
+
     fn paths(&self) -> Vec<&str> {
         vec![&self.ca]
     }

@@ -33,6 +33,10 @@ impl ResourceKind for PostgresPassword {
         self.name.clone()
     }
 
+    fn is_required_by_other_playbooks(&self) -> bool {
+        false
+    }
+
     fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).roles.insert(self.name.clone());
     }

@@ -115,7 +115,7 @@ fn step_for_any_host_waits_for_an_unreachable_host_only_with_needs() {
 }
 
 /// Returns the `TestModel` of the lab inventory during a rotation of the cluster's internal passwords.
-fn rotating_model() -> TestModel {
+pub(super) fn rotating_model() -> TestModel {
     let mut files = crate::base::builtin::playbooks();
     for (name, source) in &mut files {
         *source =
@@ -144,7 +144,9 @@ fn password_rotation_waits_for_all_clients_of_the_password() {
         }
         let root = cluster.find("cluster/etcd_password:root");
         let settings = cluster.find("cluster/patroni_config:dynamic-config");
-        for index in [root, settings] {
+        // Other playbooks do not depend on the new passwords.
+        let later = cluster.find("node1/unit:keepalived.service");
+        for index in [root, settings, later] {
             assert_eq!(sim.outcomes[&index], Outcome::Changed, "{}", cluster.id(index));
         }
     }

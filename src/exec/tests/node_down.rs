@@ -48,3 +48,26 @@ fn the_last_instance_of_a_service_is_not_restarted() {
     insta::assert_snapshot!(refusals(&cluster, "unit:docker.service"), @"without n3, a restart of docker.service on n1 would interrupt its clients (`--exclude docker/service` applies the rest)");
     assert_eq!(refusals(&cluster, "command:release web"), "");
 }
+
+#[test]
+fn a_rotation_does_not_begin_without_a_node() {
+    let cluster = super::failure::rotating_model();
+    let mut observed = ObservedState::default();
+    observed.unreachable.insert("nas".to_owned(), String::new().into());
+    let refusals = |ids: &[&str]| {
+        let change = |id: &&str| {
+            let index = cluster.find(id);
+            let (id, kind) = (cluster.resources[index].id.clone(), cluster.resources[index].kind.clone());
+            Assessment::new(index, id, "node1", kind, Change::Update(Vec::new()))
+        };
+        let changes: Vec<Assessment> = ids.iter().map(change).collect();
+        let changes = Vec::from_iter(&changes);
+        disruption::unfinished_changes(&cluster.graph, &cluster.resources, &changes, &observed).join("\n")
+    };
+    let (service, password) = ("node1/unit:patroni.service", "cluster/etcd_password:patroni");
+    assert!(
+        refusals(&[service, password])
+            .starts_with("patroni/etcd-password needs the changes of patroni on nas")
+    );
+    assert_eq!(refusals(&[service]) + &refusals(&[password]), "");
+}

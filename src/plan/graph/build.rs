@@ -194,7 +194,8 @@ impl<'a> GraphBuilder<'a> {
         let mut hosts = BTreeSet::new();
         for (index, other) in self.desired_resources().filter(|(_, other)| other.playbook == needed.name) {
             if other.once.is_some() {
-                edges.push((self.nodes[index], Edge { why: "playbook dependency", is_soft: false }));
+                let is_soft = !other.kind.manage().is_required_by_other_playbooks();
+                edges.push((self.nodes[index], Edge { why: "playbook dependency", is_soft }));
             } else if needed.barrier {
                 // The edge is soft (it does not require success), so that an unreachable host does not block
                 // the other hosts.
@@ -297,7 +298,7 @@ fn candidates<'a>(by_host: &StepResources<'a>, host: Option<&'a str>) -> Vec<usi
 }
 
 pub(crate) const SAME_SCOPE: &str = "part of a required playbook that this scope uses";
-const NEEDS: &str = "declared with `needs`";
+pub(crate) const NEEDS: &str = "declared with `needs`";
 pub(crate) const AFTER: &str = "declared with `after`";
 const AFTER_ALL: &str = "declared with `after_all`";
 const NOTIFY: &str = "declared with `notify`";

@@ -25,7 +25,7 @@ use petgraph::algo::{tarjan_scc, toposort};
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef as _, Walker as _};
 
-pub(crate) use build::{AFTER, SAME_SCOPE};
+pub(crate) use build::{AFTER, NEEDS, SAME_SCOPE};
 pub use component::ComponentSummary;
 
 use crate::base::problem::{Problem, Problems};
@@ -50,7 +50,7 @@ pub enum GraphNode {
 }
 
 impl GraphNode {
-    fn resource_index(&self) -> Option<usize> {
+    pub(super) fn resource_index(&self) -> Option<usize> {
         if let Self::Resource(index) = self { Some(*index) } else { None }
     }
 }

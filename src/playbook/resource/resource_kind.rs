@@ -118,6 +118,11 @@ pub trait ResourceKind: Removable {
         true
     }
 
+    /// Returns whether the playbooks that need this resource's playbook stop if this run-once resource is not applied.
+    fn is_required_by_other_playbooks(&self) -> bool {
+        true
+    }
+
     /// Returns the reason for a change that neither an edit on the host nor one of the inventory has caused.
     fn routine_reason(&self, _change: &Change) -> Option<&'static str> {
         None

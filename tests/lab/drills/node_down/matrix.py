@@ -53,12 +53,15 @@ def attempt(*arguments):
     before, began = state(), time.monotonic()
     result = run("hacluster", *arguments)
     output, changes = result.stdout + result.stderr, before ^ state()
-    if "Usage:" in output or (result.returncode not in (0, 2, 4) and changes):
+    is_unfinished = re.search(f"(?m)^(cluster|{'|'.join(NODES)})/.*: deferred", output)
+    if "Usage:" in output or is_unfinished or (result.returncode not in (0, 2, 4) and changes):
         outcome = "fault"
     else:
         outcome = "refused" if re.search("(?m)^error", result.stderr) and not changes else "proceeded"
     last_error = "".join(re.findall("(?m)^error.*", output)[-1:])
-    print(f"{outcome}: {' '.join(arguments)} ({time.monotonic() - began:.0f} s) {last_error}", file=sys.stderr)
+    with Path("phases.log").open("a") as log:
+        for stream in (log, sys.stderr):
+            print(f"{outcome}: {' '.join(arguments)} ({time.monotonic() - began:.0f} s) {last_error}", file=stream)
     if outcome == "fault":
         print(output[-3000:], *(line[:150] for line in sorted(changes)[:10]), sep="\n", file=sys.stderr)
     return outcome
@@ -108,10 +111,13 @@ def run_commands():
         if name == "app deploy":
             with Path("new/web/server.py").open("a") as source:
                 source.write("# Another release.\n")
-        inventory = Path("new/cluster.toml").read_text()
+        inventory, secrets = Path("new/cluster.toml").read_text(), Path("new/secrets.age").read_text()
         yield attempt(*name.split(), *arguments.format(replica=replica).split())
         if name in ("rollback", "node add", "node remove"):
             Path("new/cluster.toml").write_text(inventory)
+        if name == "secrets rotate":
+            yield attempt("apply", "--auto-approve", "--no-diff")
+            Path("new/secrets.age").write_text(secrets)
 
 
 outcomes = Counter({"commands": run_commands, "playbooks": change_playbooks}[PART]())
