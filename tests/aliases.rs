@@ -151,7 +151,7 @@ fn each_built_in_warning_has_its_own_code() {
 fn a_former_built_in_name_is_unknown() {
     let validate =
         |tables: &str| problems(&TestProject::new(&format!("{VALID_INVENTORY}{tables}")), &["validate"]);
-    assert_eq!(codes(&validate("[redis]\nloss = '1s'\n")), ["HAC-E010"]);
+    assert_eq!(codes(&validate("[redis]\npersistence = '1s'\nloss = '1s'\n")), ["HAC-E010"]);
     let found = validate("[truenas]\naddress = '192.168.15.50'\nplatform = 'scale'\n").concat();
     assert!(found.contains("run `fmt --upgrade` with hacluster 0.4.0"), "{found}");
 }

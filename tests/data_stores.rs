@@ -17,7 +17,7 @@ fn with_docker(tables: &str) -> TestProject {
 
 fn app(name: &str, directory: &str) -> String {
     format!(
-        "[[app]]\nname = \"{name}\"\nimage = \"shop:1\"\nworker = true\nvolumes = {{ \"/data\" = \"{directory}\" }}\n"
+        "[[app]]\nname = \"{name}\"\nimage = \"shop:1\"\nworker = true\nhosts = [\"@docker\"]\nvolumes = {{ \"/data\" = \"{directory}\" }}\n"
     )
 }
 

@@ -31,6 +31,7 @@ mod prepare;
 mod properties;
 mod readme;
 mod reference;
+mod safe_defaults;
 mod secrets;
 #[path = "lab/seed.rs"]
 mod seed;

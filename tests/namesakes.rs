@@ -27,12 +27,11 @@ const RESERVED: &str = "cluster network site ssh secrets node truenas vip etcd p
 const UNUSED: &str = "_unused";
 
 /// Components with reserved names.
-const OLD_TABLES: &str =
-    "[firewall]\n[k3s]\n[redis]\n[haproxy]\n[node_exporter]\n[backup]\nhost = \"node3\"\n";
+const OLD_TABLES: &str = "[firewall]\n[k3s]\n[redis]\npersistence = 'cache'\n[haproxy]\n[node_exporter]\n[backup]\nhost = \"node3\"\n";
 
 /// Later components, each with the tables and roles that it needs.
 const NEW_TABLES: [(&str, &str); 7] = [
-    ("", "[firewall]\n[redis]\n[backup]\nhost = \"node3\"\n"),
+    ("", "[firewall]\n[redis]\npersistence = 'cache'\n[backup]\nhost = \"node3\"\n"),
     ("data_backup", "[data_backup]\n"),
     ("monitoring metrics_gateway", "[monitoring]\n"),
     ("monitoring metrics_gateway grafana", "[grafana]\n"),
@@ -162,7 +161,7 @@ fn a_namesake_works_beside_the_later_components_that_do_not_need_its_name() {
 
 #[test]
 fn the_name_app_is_usable() {
-    assert_names_make_no_difference("[k3s]\n[redis]\n", &["app".to_owned()], true);
+    assert_names_make_no_difference("[k3s]\n[redis]\npersistence = 'cache'\n", &["app".to_owned()], true);
 }
 
 #[test]
@@ -172,7 +171,10 @@ fn a_playbook_with_a_reserved_name_is_refused_until_it_has_the_marker() {
 
 #[test]
 fn a_component_that_needs_a_taken_name_is_refused() {
-    let cases = [("[logs]\n", "logs", false), ("[monitoring]\n[redis]\n", "metrics_gateway", true)];
+    let cases = [
+        ("[logs]\n", "logs", false),
+        ("[monitoring]\n[redis]\npersistence = 'cache'\n", "metrics_gateway", true),
+    ];
     let mut lines = Vec::new();
     for (tables, name, has_table) in cases {
         let found = problems(&project(tables, &[name.to_owned()], has_table, ""), &["validate"]);

@@ -114,7 +114,7 @@ fn init_encrypts_plain_secrets_without_changing_them() {
     assert!(result.code == 1 && result.err.contains("recipients = [\"age1...\"]"), "{}", result.err);
     fixture.set_recipients(&[&fixture.own_recipient]);
     assert_eq!(fixture.run(&["secrets", "init"], "").code, 0);
-    assert_eq!(fixture.file_names(), ["cluster.toml", "mine", "secrets.age"]);
+    assert_eq!(fixture.file_names(), [".gitignore", "cluster.toml", "mine", "secrets.age"]);
     assert_eq!(fixture.stored_secrets(), fixture.secrets);
     let result = fixture.run(&["secrets", "init"], "");
     assert!(result.code == 1 && result.err.contains("secrets.age already exists"), "{}", result.err);

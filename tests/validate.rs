@@ -119,12 +119,18 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
 
 #[test]
 fn an_optional_secret_is_generated_under_its_usual_name() {
-    let example = include_str!("../inventories/three-sites.toml");
-    let is_asked_for = |inventory: &str| {
-        problem_lines(&TestProject::new(inventory)).iter().any(|line| line.starts_with("HAC-W432"))
+    let playbook = "[playbook]\nname = 'mine'\ntitle = 'mine'\n\
+                    [settings]\ntoken = { type = 'generated_secret', optional = true, doc = 'token' }\n\
+                    [[step]]\nname = 'token'\n\
+                    file = { path = '/etc/mine', content = '{{ secret(mine.token) }}', mode = '0600' }\n";
+    let is_asked_for = |name: &str| {
+        let inventory = format!("{VALID_INVENTORY}[mine]\ntoken = 'secret://{name}'\n");
+        let problems = problem_lines(&with_playbook(&inventory, playbook.as_bytes()));
+        assert!(problems.iter().all(|line| line.starts_with("HAC-W")), "{problems:?}");
+        problems.iter().any(|line| line.starts_with("HAC-W432"))
     };
-    assert!(!is_asked_for(example));
-    assert!(is_asked_for(&example.replace("secret://consul-postgres_token", "secret://consul-postgres")));
+    assert!(!is_asked_for("mine-token"));
+    assert!(is_asked_for("other"));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Basic types and text handling that know nothing about clusters: quoting, durations, source spans and problems.
 
+pub mod gitignore;
 pub mod hint;
 pub mod login;
 pub mod plain_file;

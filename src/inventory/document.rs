@@ -221,6 +221,7 @@ fn model(
         spans: reader.spans,
         source: Arc::clone(source),
         warnings: Vec::new(),
+        open_choices: Vec::new(),
         upgrade,
         hosts: OnceLock::new(),
     };

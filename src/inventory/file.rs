@@ -15,6 +15,10 @@ use super::tables::Tables;
 use super::{base_file, context};
 use crate::inventory::product::defaults::DERIVED_DEFAULTS;
 
+/// The code of the error about a missing key that has no safe default. The inventory still loads, so that
+/// the error does not stop an operator during an outage.
+pub const OPEN_CHOICE: &str = "HAC-E463";
+
 /// A parsed `cluster.toml` with its defaults filled in. It derefs to its tables, so `inventory.postgres.port`
 /// is a value and `inventory.location_of("postgres.port")` is its location.
 #[derive(Debug, Clone)]
@@ -23,6 +27,7 @@ pub struct Inventory {
     pub(super) spans: Spans,
     pub(super) source: Arc<Source>,
     pub(super) warnings: Vec<Problem>,
+    pub(super) open_choices: Vec<Problem>,
     pub(super) upgrade: Upgrade,
     /// The cached result of [`Inventory::hosts`], which most checks need.
     pub(super) hosts: OnceLock<Vec<Host>>,
@@ -55,6 +60,11 @@ impl Inventory {
     /// Returns the warnings found while loading the file.
     pub fn warnings(&self) -> &[Problem] {
         &self.warnings
+    }
+
+    /// Returns the errors with the code [`OPEN_CHOICE`].
+    pub fn open_choices(&self) -> &[Problem] {
+        &self.open_choices
     }
 
     /// Returns true if `cluster.acknowledged_warnings` lists the code of `warning`.

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::catalog::Catalog;
 use super::document;
-use super::file::Inventory;
+use super::file::{Inventory, OPEN_CHOICE};
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::{Problem, Problems, Severity};
@@ -49,15 +49,16 @@ pub(super) fn checked(
     split_warnings(document::read(name, bytes, catalog))
 }
 
-/// Moves the warnings that are not acknowledged into the inventory, and returns the errors.
+/// Moves the open choices, and the warnings that are not acknowledged, into the inventory. Returns the errors.
 fn split_warnings(
     (mut inventory, problems): (Option<Inventory>, Vec<Problem>),
 ) -> (Option<Inventory>, Vec<Problem>) {
-    let (errors, mut warnings): (Vec<_>, Vec<_>) =
+    let (mut errors, mut warnings): (Vec<_>, Vec<_>) =
         problems.into_iter().partition(|problem| problem.severity == Severity::Error);
     if let Some(inventory) = &mut inventory {
         warnings.retain(|warning| !inventory.acknowledges(warning));
         inventory.warnings = sorted(warnings);
+        inventory.open_choices = errors.extract_if(.., |error| error.code == OPEN_CHOICE).collect();
     }
     (inventory, errors)
 }

@@ -82,7 +82,7 @@ pub use draft::{InventoryDraft, Machine};
 pub use drift::{Drift, KnownDrift};
 pub use edit::node_block;
 pub use failure_domain::{DOMAIN_KINDS, FailureDomain};
-pub use file::Inventory;
+pub use file::{Inventory, OPEN_CHOICE};
 pub use firewall::{Firewall, FirewallAllow, FirewallRestrict, LanScope, Transport};
 pub use host::{EtcdMember, Host, hosts};
 pub use jump::JumpHost;

@@ -19,7 +19,9 @@ use super::table::Table as _;
 use super::value::address::Cidr;
 use crate::inventory::product::app_files::AppFile;
 use crate::inventory::product::built_image::add_provisional_images;
-use crate::inventory::product::defaults::{admit_containers, container_network, resolve};
+use crate::inventory::product::defaults::{
+    admit_containers, container_network, isolate_applications, resolve,
+};
 use crate::inventory::product::tables::BuiltIn;
 
 /// All tables of an inventory. Dereferences to the built-in tables, as in `tables.postgres.port`.
@@ -101,6 +103,7 @@ impl Tables {
             declared.partition(|(name, _)| catalog.is_taken(name));
         declared.extend(catalog.hidden.iter().map(|hidden| (hidden.name, hidden.read(None, &known, reader))));
         add_provisional_images(declared.get_mut("app"));
+        isolate_applications(declared.get_mut("app"));
         admit_containers(&mut built_in, &declared, &reader.spans);
         Self { built_in, declared, custom, catalog, other_regions: Vec::new(), app_files: Vec::new() }
     }

@@ -25,7 +25,8 @@ pub(crate) fn is_private(path: &Path) -> bool {
     let start = read_start(path, 64);
     let is_plan =
         start.strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with("\"hacluster_plan\""));
-    is_plan || start.starts_with("# The cluster's secrets.") || is_inventory(path)
+    let is_own_gitignore = name == ".gitignore" && start.trim_start_matches("*.") == "secrets.toml\n";
+    is_plan || is_own_gitignore || start.starts_with("# The cluster's secrets.") || is_inventory(path)
 }
 
 fn is_inventory(path: &Path) -> bool {

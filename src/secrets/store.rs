@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::{Secrets, SecretsError, file_format};
 use crate::base::format_version::NewerFormat;
+use crate::base::gitignore;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::replace::{create_untracked_directory, parent_dir, replace_file};
 use crate::secrets::age::{self, AgeError, Identity, PassphrasePrompt};
@@ -187,7 +188,13 @@ impl SecretsStore {
         let path = self.file(form);
         let text = file_format::serialize_secrets(secrets).map_err(|error| io_error(path, error))?;
         let ciphertext = match form {
-            SecretsFileForm::Plain => None,
+            SecretsFileForm::Plain if path.exists() => None,
+            SecretsFileForm::Plain => {
+                let ignore = gitignore::beside(path);
+                let pattern = if path.ends_with("secrets.toml") { "secrets.toml" } else { "*.secrets.toml" };
+                gitignore::add(&ignore, &[pattern]).map_err(|error| io_error(&ignore, error))?;
+                None
+            }
             SecretsFileForm::Encrypted => Some(self.encrypt_and_verify(&text)?),
         };
         replace_file(path, ciphertext.as_deref().unwrap_or(text.expose()))

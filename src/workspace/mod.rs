@@ -37,7 +37,7 @@ use crate::report::error::Failure;
 use crate::secrets::redact::SecretMask;
 use crate::secrets::{ExternalValues, Secrets, SecretsStore};
 use crate::transport::SudoPassword;
-use checks::{alert_settings, limits, named_template, namesakes, version_pins};
+use checks::{alert_settings, limits, named_template, namesakes, plain_secrets, version_pins};
 use flatten::flatten_inventory;
 
 /// The inventory, playbooks, templates and secrets, and the resource graph built from them.
@@ -221,10 +221,19 @@ impl Workspace {
         problems
     }
 
-    /// Fails if a checksum is not pinned, or if the source of an application is needed and cannot be read.
+    /// Returns the errors that stop `plan` and `apply`, but not the commands that operate a running cluster.
+    pub(crate) fn input_problems(&self) -> Vec<Problem> {
+        let choices = self.inventory.open_choices().iter().cloned();
+        choices
+            .chain(plain_secrets::exposed_to_git(&self.store))
+            .chain(Build::problems(&self.builds))
+            .collect()
+    }
+
+    /// Fails if a checksum is not pinned, or if there are [`Self::input_problems`].
     pub(crate) fn check_inputs(&self) -> Result<(), Problems> {
         version_pins::check_locked(self, &self.resources)?;
-        Problems::check(Build::problems(&self.builds)).map(drop)
+        Problems::check(self.input_problems()).map(drop)
     }
 
     pub(crate) fn planner(&self) -> Planner<'_> {

@@ -30,6 +30,10 @@ POLICIES = {
     "hacluster-agent": """
         node_prefix "" { policy = "write" }
         service_prefix "" { policy = "read" }
+    """,
+    "hacluster-postgres": """
+        node_prefix "" { policy = "write" }
+        service_prefix "" { policy = "read" }
         service "pg-primary" { policy = "write" }
         service "pg-replica" { policy = "write" }
     """,
@@ -41,13 +45,7 @@ POLICIES = {
         service "pg-replica" { policy = "read" }
     """,
 }
-if "postgres_token" in SETTINGS:
-    POLICIES["hacluster-postgres"] = POLICIES["hacluster-agent"]
-    POLICIES["hacluster-agent"] = """
-        node_prefix "" { policy = "write" }
-        service_prefix "" { policy = "read" }
-    """
-TOKEN_KINDS = [kind for kind in ("agent", "service", "postgres") if f"{kind}_token" in SETTINGS]
+TOKEN_KINDS = ("agent", "service", "postgres")
 
 # The method, path and body of a request.
 Request = tuple[str, str, Any]
@@ -79,7 +77,7 @@ def policy_changes() -> Iterator[Request]:
 def token_changes() -> Iterator[Request]:
     """Yields the requests that create the current tokens and revoke their predecessors."""
     missing = {f"hacluster-{kind}": SETTINGS[f"{kind}_token"] for kind in TOKEN_KINDS}
-    managed = [*missing, "hacluster-postgres", *INITIAL_TOKEN_DESCRIPTIONS]
+    managed = [*missing, *INITIAL_TOKEN_DESCRIPTIONS]
     for token in call("GET", "acl/tokens"):
         path, name, policies = f"acl/token/{token['AccessorID']}", token["Description"], policy_names(token)
         if token["AccessorID"] == ANONYMOUS_ACCESSOR and "hacluster-anonymous" not in policies:

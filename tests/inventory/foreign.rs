@@ -49,7 +49,7 @@ fn docker_daemon_takes_lists_and_tables() {
 #[test]
 fn a_problem_of_an_expanded_playbook_points_at_the_users_line() {
     let apps = "[docker]\n[[app]]\nname = 'web'\nimage = 'a:1'\n\
-                [[app]]\nname = 'mail'\nimage = 'a:1'\nvolumes = { '/data' = 'spool' }\n";
+                [[app]]\nname = 'mail'\nimage = 'a:1'\nhosts = ['node1']\nvolumes = { '/data' = 'spool' }\n";
     for (tables, code, expected) in [
         (apps, "HAC-W342", "name = 'mail'"),
         ("[logs]\nstore = 'loki'\n", "HAC-W433", "[logs]"),

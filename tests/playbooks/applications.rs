@@ -1,5 +1,6 @@
 //! Tests of what an application receives on each runtime: variables, logins, volumes and process options.
 
+use data_encoding::BASE64;
 use hacluster::base::problem::Problem;
 use hacluster::component::k3s::manifest::Manifest;
 use hacluster::component::nomad::job::NomadJob;
@@ -12,6 +13,7 @@ use crate::cli::VALID_INVENTORY;
 const DATABASES: &str = r#"
 [pgbouncer]
 [redis]
+persistence = "cache"
 [[postgres.user]]
 name = "web"
 [[postgres.database]]
@@ -75,7 +77,7 @@ env.DSN = "x://u:${secret://postgres-wiki|url}@h""#;
     assert_eq!(settings["env"]["DSN"], format!("x://u:{}@h", hidden("postgres-wiki")));
     let direct = release(&cluster(DOCKER, &format!("{app}\npool = false")));
     assert_eq!(direct["env"]["DATABASE_URL"], direct["env"]["DATABASE_DIRECT_URL"]);
-    assert_eq!(release(&cluster(DOCKER, app))["env"]["AT"], "web@192.168.15.200:6432");
+    assert_eq!(release(&cluster(DOCKER, app))["env"]["AT"], "web@192.168.15.200:5432");
 }
 
 /// Returns the release of an application on Docker nodes, in a cluster with read pools and local endpoints.
@@ -151,7 +153,30 @@ fn an_isolated_application_has_its_own_logins() {
     let granted = cluster(DOCKER, &format!("database = 'web'\nisolated = true\n{wiki}\n{grant}"));
     assert_eq!(rules(&granted), json!(["host web wiki all reject"]));
     assert!(release(&granted)["env"].get("REDIS_URL").is_none());
-    assert_eq!(rules(&cluster(DOCKER, &format!("database = 'web'\n{wiki}"))), json!([]));
+    assert_eq!(rules(&cluster(DOCKER, &format!("database = 'web'\n{wiki}"))), rules(&isolated));
+    let shared = format!("database = 'web'\nisolated = false\n{wiki}\nisolated = false");
+    assert_eq!(rules(&cluster(DOCKER, &shared)), json!([]));
+}
+
+#[test]
+fn an_application_connects_directly_and_verifies_the_database() {
+    let server = "@192.168.15.200:5432/web?sslmode=verify-full&";
+    let on_docker = release(&cluster(DOCKER, "database = 'web'"));
+    assert!(on_docker["env"]["DATABASE_URL"].as_str().unwrap().contains(server), "{on_docker}");
+    for (keys, has_redis) in [("", true), ("cluster_env = false", false)] {
+        let objects = objects(&format!("database = 'web'\n{keys}"));
+        let encoded = objects.lines().find_map(|line| line.strip_prefix("  \"DATABASE_URL\": ")).unwrap();
+        let url = String::from_utf8(BASE64.decode(encoded.as_bytes()).unwrap()).unwrap();
+        assert!(url.contains(server), "{url}");
+        assert!(objects.contains("mountPath: /etc/hacluster/ca.crt"), "{objects}");
+        assert_eq!(objects.contains("REDIS_URL"), has_redis);
+    }
+}
+
+#[test]
+fn containers_cannot_reach_the_metadata_service() {
+    let unit = cluster(DOCKER, "").file_text("node1/file:/etc/systemd/system/docker-block-metadata.service");
+    assert!(unit.contains("-d 169.254.0.0/16"), "{unit}");
 }
 
 #[test]
@@ -209,9 +234,7 @@ fn prometheus_scrapes_an_application_on_its_nodes() {
 #[test]
 fn mistakes_are_reported() {
     for (app, expected) in [
-        ("database = 'web'", "HAC-W461"),
-        ("[[app]]\nname = 'b'\nimage = 'a/b:1'", "HAC-W462"),
-        ("volumes = { '/a' = 'a' }", "HAC-W463"),
+        ("volumes = { '/a' = 'a' }\nhosts = ['node1', 'node2']", "HAC-W463"),
         ("volumes = { '/a' = './a' }", "HAC-E030"),
         ("env = { A = '${PORT}' }", "HAC-W464"),
         ("env = { PORT = 3000 }", "HAC-W466"),

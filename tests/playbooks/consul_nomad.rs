@@ -101,7 +101,7 @@ fn a_consul_server_has_data_with_either_log_store() {
 
 #[test]
 fn hide_secrets_moves_the_registry_login_to_the_clients() {
-    let cluster = cluster_with("[nomad]", "[nomad]\nhide_secrets = true");
+    let cluster = cluster_with("[nomad]", "[nomad]");
     for name in ["app-web", "migrate-web", "job-cleanup"] {
         let kind = cluster.resolved_kind(&format!("cluster/nomad_job:{name}"), |_| ());
         let text = kind.downcast::<NomadJob>().unwrap().text.as_ref().unwrap().expose();
@@ -113,24 +113,8 @@ fn hide_secrets_moves_the_registry_login_to_the_clients() {
 
 #[test]
 fn postgres_registers_with_its_own_token() {
-    let cluster = cluster_with("[consul]", "[consul]\npostgres_token = 'secret://own-token'");
-    assert!(cluster.file_text("nas/file:/etc/consul.d/postgres.json").contains("own-token"));
-}
-
-#[test]
-fn postgres_keeps_the_agent_token_unless_the_inventory_sets_its_own() {
-    let text = include_str!("../../inventories/three-sites.toml");
-    let without = text.replace("postgres_token = ", "# postgres_token = ");
-    let cluster =
-        |text: &str| Cluster::from_inventory(inventory::parse("cluster.toml", text.as_bytes()).unwrap());
-    let uses_own_token = |text: &str| {
-        let cluster = cluster(text);
-        let mut ids = cluster.resources.iter().map(|resource| resource.id.to_string());
-        let id = ids.find(|id| id.ends_with("/file:/etc/consul.d/postgres.json")).unwrap();
-        cluster.file_text(&id).contains("postgres_token")
-    };
-    assert!(uses_own_token(text));
-    assert!(!uses_own_token(&without));
+    let cluster = cluster_with("[consul]", "[consul]");
+    assert!(cluster.file_text("nas/file:/etc/consul.d/postgres.json").contains("postgres_token"));
 }
 
 #[test]

@@ -256,6 +256,7 @@ const SECRET_NAMES: &[&str] = &[
     "consul-management_token",
     "consul-agent_token",
     "consul-service_token",
+    "consul-postgres_token",
     "nomad-gossip_key",
     "nomad-management_token",
     "grafana-password",

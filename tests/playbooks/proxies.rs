@@ -36,7 +36,7 @@ fn inventory_text(more: &str) -> String {
         |text: String, name| text.replace(&format!("[{name}]\nenabled = false"), &format!("[{name}]"));
     let text = ["pgbouncer", "haproxy", "sentinel"].into_iter().fold(text, enable);
     let redis = "[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\npersistence = \"cache\"";
-    text.replace("[redis]\nhosts = [\"node1\"]", redis) + OBJECTS + more
+    text.replace("[redis]\nhosts       = [\"node1\"]\npersistence = \"cache\"", redis) + OBJECTS + more
 }
 
 fn cluster_from(text: &str) -> Cluster {
@@ -144,7 +144,8 @@ fn haproxy_filters_addresses_and_other_rules_cause_a_warning() {
         (rule("shop", "app", "10.1.0.0/16", "scram-sha-256"), true),
         (rule("shop", "app", "192.168.15.7/32", "scram-sha-256"), false),
     ] {
-        assert_eq!(has_warning(&inventory_text(&rule), "HAC-W138"), is_bypassed, "{rule}");
+        let text = inventory_text(&rule).replace("[haproxy]", "[haproxy]\nallow = ['0.0.0.0/0']");
+        assert_eq!(has_warning(&text, "HAC-W138"), is_bypassed, "{rule}");
     }
     let narrowed = inventory_text(&one_user).replace("[haproxy]", "[haproxy]\nallow = ['192.168.15.64/26']");
     assert!(!has_warning(&narrowed, "HAC-W138"));
@@ -249,8 +250,12 @@ fn invalid_parameters_are_rejected() {
 #[test]
 fn a_redis_standby_requires_two_nodes_and_persistence() {
     let lab = example_inventory("lab.toml").source().text.clone();
-    let with =
-        |keys: &str| lab.replace("[redis]\nhosts = [\"node1\"]", &format!("[redis]\nstandby = true\n{keys}"));
+    let with = |keys: &str| {
+        lab.replace(
+            "[redis]\nhosts       = [\"node1\"]\npersistence = \"cache\"",
+            &format!("[redis]\nstandby = true\n{keys}"),
+        )
+    };
     assert!(!has_warning(&with("hosts = ['node1', 'node2']\npersistence = '1s'"), "HAC-W106"));
     for keys in
         ["persistence = '1s'", "hosts = ['node1', 'node2']", "hosts = ['@patroni']\npersistence = '1s'"]

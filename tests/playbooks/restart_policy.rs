@@ -9,9 +9,10 @@ use hacluster::playbook::resource::Kind;
 use super::{Cluster, inventory_with_every_component};
 
 /// The services whose restart neither interrupts a client nor affects a quorum. pgBackRest must restart with its package.
-const UNPROTECTED: [&str; 8] = [
+const UNPROTECTED: [&str; 9] = [
     "pgbackrest.service",
     "chrony.service",
+    "docker-block-metadata.service",
     "docker-vip-reset.service",
     "grafana-server.service",
     "prometheus-node-exporter.service",

@@ -77,7 +77,7 @@ fn every_rendered_field_is_in_the_kubernetes_schema() {
     let inventory = inventory::parse("cluster.toml", format!("{text}{EXTRA_APP}").as_bytes());
     let objects =
         rendered_objects(&Cluster::from_inventory(inventory.unwrap_or_else(|problems| panic!("{problems}"))));
-    insta::assert_snapshot!(validate_objects(&objects), @"39 objects; all known");
+    insta::assert_snapshot!(validate_objects(&objects), @"41 objects; all known");
     for (right, wrong) in [("replicas", "replica"), ("addresses", "address"), ("dnsNames", "names")] {
         let report = validate_objects(&objects.replacen(&format!("{right}:"), &format!("{wrong}:"), 1));
         assert!(report.contains(&format!("'{wrong}' was unexpected")), "{report}");

@@ -43,7 +43,7 @@ fn shellcheck_finds_nothing() {
         let text =
             example_inventory("lab.toml").source().text.replace("[sentinel]\nenabled = false", sentinel);
         let redis = format!("[redis]\nhosts = ['node1', 'node2', {third}]\npersistence = '{persistence}'");
-        let text = text.replace("[redis]\nhosts = [\"node1\"]", &redis);
+        let text = text.replace("[redis]\nhosts       = [\"node1\"]\npersistence = \"cache\"", &redis);
         let cluster =
             Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
         texts.push(cluster.file_text("node1/file:/usr/local/sbin/redis-hand-over"));

@@ -26,10 +26,10 @@ fn only_the_chosen_store_is_experimental() {
 }
 
 #[test]
-fn pgcat_splits_reads_unless_the_inventory_declines() {
+fn pgcat_splits_reads_only_on_request() {
     let tables = "[postgres]\nuser = [{ name = 'a' }]\ndatabase = [{ name = 'a', owner = 'a' }]\n\
                   [haproxy]\nlocal = true\n[docker]\n[pgcat]";
-    for (key, is_split) in [("", true), ("split_reads = true", true), ("split_reads = false", false)] {
+    for (key, is_split) in [("", false), ("split_reads = true", true), ("split_reads = false", false)] {
         let text = cluster(&format!("{tables}\n{key}")).file_text("node1/file:/etc/pgcat/pgcat.toml");
         assert!(text.contains(&format!("query_parser_read_write_splitting = {is_split}")), "{text}");
     }

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use super::hosts;
+use crate::base::gitignore;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::replace::parent_dir;
 use crate::cmd::init::args::InitArgs;
@@ -27,8 +28,6 @@ use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 
-/// The `.gitignore` entry that keeps unencrypted secrets out of git.
-const GITIGNORE_ENTRY: &str = "secrets.toml\n";
 /// Default hostnames, which do not identify a machine.
 const GENERIC_HOSTNAMES: [&str; 4] = ["localhost", "debian", "ubuntu", "raspberrypi"];
 
@@ -261,16 +260,6 @@ fn write_inventory(file: &Path, text: &str) -> Result<(), Failure> {
     };
     let new = OpenOptions::new().write(true).create_new(true).open(file);
     new.and_then(|mut new| new.write_all(text.as_bytes())).map_err(|error| failed(file, error))?;
-    let ignore = file.with_file_name(".gitignore");
-    let bytes = fs::read(&ignore).unwrap_or_default();
-    let existing = String::from_utf8_lossy(&bytes);
-    if existing.lines().any(|line| line == GITIGNORE_ENTRY.trim_end()) {
-        return Ok(());
-    }
-    let newline = if existing.is_empty() || existing.ends_with('\n') { "" } else { "\n" };
-    // Append to `.gitignore` instead of rewriting it, so that the existing text is kept in any encoding.
-    let opened = OpenOptions::new().append(true).create(true).open(&ignore);
-    opened
-        .and_then(|mut opened| writeln!(opened, "{newline}{GITIGNORE_ENTRY}*.toml.old"))
-        .map_err(|error| failed(&ignore, error))
+    let ignore = gitignore::beside(file);
+    gitignore::add(&ignore, &["secrets.toml", "*.toml.old"]).map_err(|error| failed(&ignore, error))
 }

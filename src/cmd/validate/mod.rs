@@ -9,7 +9,6 @@ use crate::base::problem::{Problem, Problems};
 use crate::component::postgres::operations::tuning_report::untuned_hint;
 use crate::connection::local_files;
 use crate::inventory::{Host, Inventory, Votes};
-use crate::project::build::Build;
 use crate::project::options::Globals;
 use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure};
@@ -76,7 +75,7 @@ fn further_problems(workspace: &Workspace) -> Vec<Problem> {
         outputs::output_problems(workspace),
         overrides::errors(workspace),
         version_pins::lock_problems(workspace, &workspace.resources, true),
-        Build::problems(&workspace.builds),
+        workspace.input_problems(),
         workspace.warnings(),
     ]
     .concat()

@@ -3,6 +3,7 @@
 use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
+use crate::inventory::OPEN_CHOICE;
 use crate::inventory::check::components::unmatched_selectors;
 use crate::inventory::declaration::constraints::Runtime;
 use crate::inventory::product::app::{DockerApp, built_in_apps, cron_schedule, uses_cron};
@@ -144,7 +145,8 @@ pub(crate) fn builds(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// Warns about a writable volume of which each of several nodes has its own copy.
+/// Reports a writable volume of which each of several nodes has its own copy. That is only a warning if the
+/// application lists its nodes.
 pub(crate) fn separate_volumes(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     let is_separate =
@@ -158,7 +160,13 @@ pub(crate) fn separate_volumes(inventory: &Inventory) -> Vec<Problem> {
         );
         let help = Hint::set("set", "hosts", format!("[\"{}\"]", nodes[0].name))
             .then(", or use storage that the nodes share, such as an NFS export");
-        Some(inventory.problem("HAC-W463", &app.table.path_of("volumes"), message).warning().help(help))
+        let path = app.table.path_of("volumes");
+        let problem = if inventory.is_written(&app.table.path_of("hosts")) {
+            inventory.problem("HAC-W463", &path, message).warning()
+        } else {
+            inventory.problem(OPEN_CHOICE, &path, message)
+        };
+        Some(problem.help(help))
     };
     DockerApp::all(inventory).iter().filter_map(check).collect()
 }

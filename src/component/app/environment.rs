@@ -7,7 +7,7 @@ use crate::inventory::product::postgres::objects::PostgresInstance;
 use crate::inventory::suggest::existing_names;
 use crate::inventory::tables::DeclaredTable;
 use crate::inventory::value::variable_value::{Part, PartKind};
-use crate::inventory::{Inventory, nearest};
+use crate::inventory::{Inventory, OPEN_CHOICE, nearest};
 
 const CODE: &str = "HAC-E461";
 const LITERAL: &str = "HAC-W464";
@@ -192,24 +192,23 @@ pub(crate) fn database(inventory: &Inventory) -> Vec<Problem> {
     built_in_apps(inventory).iter().filter_map(check).collect()
 }
 
-/// Warns about the choices that an application has left to a default which is kept for compatibility.
-pub(crate) fn open_choices(inventory: &Inventory) -> Vec<Problem> {
+/// Requires an application that is isolated by default to state whether it uses Redis, because it gets no shared login.
+pub(crate) fn redis_login(inventory: &Inventory) -> Vec<Problem> {
     let apps = built_in_apps(inventory);
-    let is_unset =
-        |app: &DeclaredTable<'_>, key: &str| app.values.get(key).is_some_and(serde_json::Value::is_null);
-    let gets_pool = |app: &&DeclaredTable<'_>| {
-        let has_cluster_env = !inventory.k3s.enabled.on() || app.values["cluster_env"] == true;
-        has_cluster_env && app.values["database"].is_string() && inventory.has_built_in("pgbouncer")
+    let is_free = |number: &u64| apps.iter().all(|app| app.values["redis_database"] != *number);
+    let is_open = |app: &&DeclaredTable<'_>| {
+        app.values["isolated"] == true
+            && !inventory.is_written(&app.path_of("isolated"))
+            && app.values["redis_database"].is_null()
+            && inventory.has_built_in("redis")
     };
-    let pooled = apps.iter().filter(gets_pool).filter(|app| is_unset(app, "pool")).map(|app| {
-        let message = "DATABASE_URL leads through PgBouncer, with which some drivers fail at random, such as Go's lib/pq";
-        let problem = inventory.problem("HAC-W461", &app.path_of("database"), message).warning();
-        problem.help(Hint::set("set", "pool", "false").then(" for direct connections, or pool = true if the application supports transaction pooling"))
-    });
-    let shared = apps.iter().find(|app| apps.len() > 1 && is_unset(app, "isolated")).map(|app| {
-        let message = format!("{} is not isolated from the other applications", app.text("name"));
-        let problem = inventory.problem("HAC-W462", &app.path_of("name"), message).warning();
-        problem.help("in each [[app]], set isolated = true, with `redis_database` if it uses Redis, or isolated = false")
-    });
-    pooled.chain(shared).collect()
+    let problem = |(app, number): (&DeclaredTable<'_>, u64)| {
+        let message = format!("{} does not state whether it uses Redis", app.text("name"));
+        let help = Hint::set("set", "redis_database", number).then(
+            " (applications with the same number share their keys), isolated = true for no Redis, or isolated = false for the shared login",
+        );
+        inventory.problem(OPEN_CHOICE, &app.path_of("name"), message).help(help)
+    };
+    let numbers = (1..=15).filter(is_free).chain(std::iter::repeat(1));
+    apps.iter().filter(is_open).zip(numbers).map(problem).collect()
 }

@@ -6,9 +6,9 @@
 use std::net::Ipv4Addr;
 
 use crate::base::problem::Problem;
-use crate::inventory::Inventory;
 use crate::inventory::product::postgres::objects::{HbaType, PostgresHba, PostgresInstance};
 use crate::inventory::value::address::Cidr;
+use crate::inventory::{Inventory, OPEN_CHOICE};
 
 pub(crate) fn unenforced_rules(inventory: &Inventory) -> Vec<Problem> {
     if !inventory.enabled_components().any(|component| component.name == "haproxy") {
@@ -29,7 +29,12 @@ pub(crate) fn unenforced_rules(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("HAProxy cannot enforce this rule: {effect} through its ports");
         let help = format!("set `allow` in [haproxy] to networks that exclude {network}");
         let path = format!("postgres.hba[{index}].address");
-        Some(inventory.problem("HAC-W138", &path, message).warning().help(help))
+        let problem = if inventory.is_written("haproxy.allow") {
+            inventory.problem("HAC-W138", &path, message).warning()
+        } else {
+            inventory.problem(OPEN_CHOICE, &path, message)
+        };
+        Some(problem.help(help))
     };
     rules.filter_map(problem).collect()
 }

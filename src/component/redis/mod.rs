@@ -3,6 +3,7 @@
 //! The nodes maintain their roles with `templates/redis/standby.sh`. Installation and configuration
 //! are in `playbooks/redis.toml`.
 
+pub(crate) mod checks;
 pub(crate) mod config;
 pub(crate) mod facts;
 pub(crate) mod lint;

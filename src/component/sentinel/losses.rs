@@ -56,7 +56,7 @@ mod tests {
     fn a_witness_does_not_replace_a_redis_node() {
         let text = include_str!("../../../inventories/lab.toml")
             .replace(
-                "[redis]\nhosts = [\"node1\"]",
+                "[redis]\nhosts       = [\"node1\"]\npersistence = \"cache\"",
                 "[redis]\nhosts = ['node1', 'node2']\npersistence = '1s'",
             )
             .replace("[sentinel]\nenabled = false", "[sentinel]\nhosts = ['@redis', 'node3']");

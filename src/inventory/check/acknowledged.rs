@@ -24,7 +24,12 @@ pub(crate) fn known_codes(inventory: &Inventory) -> Vec<Problem> {
             None => format!("remove the code from `acknowledged_warnings`, or copy the code that `{HACLUSTER} validate` shows").into(),
         };
         let path = format!("cluster.acknowledged_warnings[{index}]");
-        inventory.problem("HAC-E017", &path, format!("{code:?} is not the code of a warning")).help(help)
+        let message = format!("{code:?} is not the code of a warning");
+        // An inventory must still load after a release has removed a warning.
+        if suggestion.is_none() && code.starts_with("HAC-W") {
+            return inventory.problem("HAC-W017", &path, message).warning().help(help);
+        }
+        inventory.problem("HAC-E017", &path, message).help(help)
     };
     unknown.map(|(index, code)| problem((index, code))).collect()
 }

@@ -132,9 +132,8 @@ fn to_database<'h>(tables: &'h Tables, hosts: &'h [Host], app: DeclaredTable<'h>
     if app.text("database").is_empty() || has_own_url {
         return Vec::new();
     }
-    let (has_migration, has_cluster_env) =
-        (!app.texts("migrate").is_empty(), app.values["cluster_env"] == true);
-    let has_pool = app.values["pool"] != false && hosts.iter().any(|host| host.has("pgbouncer"));
+    let has_migration = !app.texts("migrate").is_empty();
+    let has_pool = app.values["pool"] == true && hosts.iter().any(|host| host.has("pgbouncer"));
     let pool_server = if app.values["local_database"] == true { Server::OwnNode } else { Server::Any };
     let client = format!("the application {}", app.text("name"));
     let mut direct = from_role(hosts, "k3s_node", &client, "postgres").login();
@@ -148,7 +147,7 @@ fn to_database<'h>(tables: &'h Tables, hosts: &'h [Host], app: DeclaredTable<'h>
         if is_on_docker { tables.container_network() } else { Some(tables.k3s.pod_cidr) };
     let has_local_proxy = tables.setting("haproxy.local").is_some_and(|local| *local == true)
         && direct.nodes.iter().all(|host| host.has("haproxy"));
-    let proxied = if (is_on_docker || has_cluster_env) && has_pool {
+    let proxied = if has_pool {
         Connection { port: "pgbouncer", server: pool_server, ..direct.clone() }
     } else if is_on_docker && has_local_proxy {
         Connection { port: "haproxy-write", server: Server::OwnNode, ..direct.clone() }

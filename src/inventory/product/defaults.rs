@@ -53,6 +53,16 @@ pub(crate) fn admit_containers(tables: &mut BuiltIn, declared: &BTreeMap<&str, J
     }
 }
 
+/// Isolates each of several applications, unless it has `isolated = false`.
+pub(crate) fn isolate_applications(apps: Option<&mut Json>) {
+    let apps = apps.and_then(Json::as_array_mut).into_iter().flatten();
+    let enabled: Vec<_> = apps.filter(|app| app["enabled"] == true).collect();
+    let has_several = enabled.len() > 1;
+    for app in enabled.into_iter().filter(|app| has_several && app.get("isolated") == Some(&Json::Null)) {
+        app["isolated"] = true.into();
+    }
+}
+
 fn resolve_database(tables: &mut BuiltIn, spans: &Spans) {
     let near = tables.near();
     let has_sites =

@@ -5,6 +5,7 @@ pub(crate) mod limits;
 pub(crate) mod named_template;
 pub(crate) mod namesakes;
 pub(crate) mod overrides;
+pub(crate) mod plain_secrets;
 pub(crate) mod stores;
 pub(crate) mod unused_secrets;
 pub(crate) mod version_pins;

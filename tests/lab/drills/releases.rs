@@ -85,6 +85,7 @@ fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
         // The upgrade step for the names of the first release.
         with_release(stage, RELEASES[4], |stage| stage.expect(0, &["fmt", "--upgrade"]))?;
     }
+    stage.workdir.edit("[redis]\n", "[redis]\npersistence = \"cache\"\n")?;
     stage.expect(0, &["history"]).and_then(|history| {
         ensure!(history.stdout.contains(" apply"), "the earlier runs are missing: {}", history.describe());
         Ok(())

@@ -18,7 +18,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
-const REDIS: &str = "[redis]\nhosts = [\"node1\"]";
+const REDIS: &str = "[redis]\nhosts       = [\"node1\"]\npersistence = \"cache\"";
 const READ_MAXMEMORY: &str = "sed -n 's/^maxmemory //p' /etc/redis/redis.conf";
 
 fn roll_back_run(stage: &mut Stage) -> Result<String> {

@@ -56,7 +56,7 @@ pub(super) fn redis_script(script: &str) -> String {
 /// Replaces the single Redis with one on each of the three nodes, managed by Sentinel.
 pub fn enable_sentinel(stage: &mut Stage) -> Result {
     let settings = "[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\npersistence = \"1s\"";
-    stage.workdir.edit("[redis]\nhosts = [\"node1\"]", settings)?;
+    stage.workdir.edit("[redis]\nhosts       = [\"node1\"]\npersistence = \"cache\"", settings)?;
     stage.workdir.edit("[sentinel]\nenabled = false", "[sentinel]")?;
     stage.expect(0, &APPLY).map(drop)
 }

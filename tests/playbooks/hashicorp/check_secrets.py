@@ -100,21 +100,21 @@ def check_pull_and_removal():
 
 
 def check_consul():
-    """Starts without the token for PostgreSQL, as an existing cluster does."""
-    path = Path("/etc/hacluster/consul.json")
-    settings = json.loads(path.read_text())
-    former = {key: value for key, value in settings.items() if key != "postgres_token"}
+    """Also starts from a policy with which every agent can register the primary, as an existing cluster may."""
+    settings = json.loads(Path("/etc/hacluster/consul.json").read_text())
     service = json.dumps({"Node": "other", "Address": "192.168.15.101", "Service": {"Service": "pg-primary"}})
     register = ["curl", "-f", "-XPUT", "-d", service, "http://127.0.0.1:8500/v1/catalog/register", "--oauth2-bearer"]
     subprocess.Popen(["consul", "agent", "-config-dir=/etc/consul.d", "-log-level=err"])
-    for applied, allowed in [(former, "agent_token"), (settings, "postgres_token"), (former, "agent_token")]:
-        path.write_text(json.dumps(applied))
-        for command in ("apply-acl", "check-acl", "check-federation"):
-            eventually(CONSUL, command)
-        for token in ("agent_token", "postgres_token", "service_token"):
-            assert (run(*register, settings[token]).returncode == 0) == (token == allowed), token
-        if applied == settings:
-            eventually("sh", "-c", "consul catalog services -node=node1 | grep pg-primary")
+    eventually(CONSUL, "apply-acl")
+    rules = '-rules=node_prefix "" { policy = "write" } service_prefix "" { policy = "write" }'
+    widen = ["consul", "acl", "policy", "update", f"-token={settings['management_token']}", "-name=hacluster-agent"]
+    run(*widen, rules).check_returncode()
+    eventually(*register, settings["agent_token"])
+    for command in ("apply-acl", "check-acl", "check-federation"):
+        eventually(CONSUL, command)
+    for token in ("agent_token", "postgres_token", "service_token"):
+        assert (run(*register, settings[token]).returncode == 0) == (token == "postgres_token"), token
+    eventually("sh", "-c", "consul catalog services -node=node1 | grep pg-primary")
 
 
 check_consul()

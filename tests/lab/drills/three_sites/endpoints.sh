@@ -64,11 +64,11 @@ save_pgcat_url() { hacluster output --show-secrets pgcat.shop.shop.url | sed s/=
 
 pgcat() {
     lab sh nas 'bash -s' <"$here/pgcat_image.sh"
-    printf '[pgcat]\nimage = "example.org/pgcat:1"\n' >>cluster.toml
+    printf '[pgcat]\nimage = "example.org/pgcat:1"\nsplit_reads = true\n' >>cluster.toml
     apply
     save_pgcat_url
     routes pgcat node2
-    printf 'port = 6433\nsplit_reads = false\n' >>cluster.toml
+    sed -i 's/^split_reads = true/port = 6433/' cluster.toml
     apply
     is_converged
     save_pgcat_url

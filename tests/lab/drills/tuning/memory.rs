@@ -12,6 +12,7 @@ const FULL_STACK: &str = r#"tuning = "oltp"
 name = "app"
 [timescaledb]
 [redis]
+persistence = "cache"
 tls = false
 [pgbouncer]
 [haproxy]
