@@ -208,6 +208,17 @@ struct Builder<'a, 's> {
     is_strict: bool,
 }
 
+impl Value {
+    /// Returns the number of levels below a collection that is not empty.
+    fn height(&self) -> Option<usize> {
+        match self {
+            Self::List(items) => items.iter().map(|item| item.height + 1).max(),
+            Self::Map(entries) => entries.values().map(|(_, node)| node.height + 1).max(),
+            Self::Null | Self::Text(_) => None,
+        }
+    }
+}
+
 impl Builder<'_, '_> {
     fn node(&mut self, depth: usize) -> Result<Rc<Node>, Problem> {
         let Some((event, marker)) = self.events.next() else {
@@ -236,11 +247,7 @@ impl Builder<'_, '_> {
             Event::Alias { anchor_id, .. } => return self.alias(anchor_id, &at),
             _ => (Value::Null, 0, None),
         };
-        let height = match &value {
-            Value::List(items) => items.iter().map(|item| item.height + 1).max(),
-            Value::Map(entries) => entries.values().map(|(_, node)| node.height + 1).max(),
-            Value::Null | Value::Text(_) => None,
-        };
+        let height = value.height();
         if height > Some(MAX_DEPTH) {
             return Err(too_deep());
         }
