@@ -172,10 +172,18 @@ fn is_patroni_unit_restart(assessment: &Assessment, resources: &[Resource]) -> b
 /// Updates a member's planned change with the restart that will be pending once the plan's
 /// configuration is written.
 fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View) {
-    let member_reload = || {
-        let (host, config) = (&assessment.host, runtime_config(plan, &assessment.host)?);
-        patroni_reload(config, plan, host).filter(|_| !member_changes(config, plan, host, view).is_empty())
-    };
+    let (host, patroni) = (&assessment.host, &view.services.patroni);
+    let config = runtime_config(plan, host);
+    let reload = config.and_then(|config| patroni_reload(config, plan, host));
+    // A member that is still starting after a boot may load its former settings before the reload.
+    let is_starting = patroni.is_formed
+        && (view.services.patroni_runtime_config(host).is_none() || patroni.config.is_none());
+    if let Some(reload) = reload.filter(|_| is_starting && assessment.change.is_none()) {
+        assessment.change = Change::Late(format!("known after {}", reload.id));
+        return;
+    }
+    let member_reload =
+        || reload.filter(|_| config.is_some_and(|one| !member_changes(one, plan, host, view).is_empty()));
     let Some(configuration) = config_assessment(plan).or_else(member_reload) else { return };
     if package_updates::has_unconditional_restart(assessment) {
         // The server restarts whether or not the new settings require it.
