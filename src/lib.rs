@@ -7,6 +7,8 @@
 //! Each directory is a layer, and may use only those listed before it. `tests/architecture.rs` enforces
 //! this.
 
+#![cfg_attr(not(test), forbid(unsafe_code))]
+
 pub mod base;
 pub mod secrets;
 pub mod inventory;
@@ -27,7 +29,7 @@ pub mod cmd;
 
 // The test harness has no `main` of ours.
 #[cfg(test)]
-#[ctor::ctor]
+#[ctor::ctor(unsafe)]
 fn register_components() {
     component::register();
 }

@@ -1,5 +1,7 @@
 //! The `hacluster` binary: passes the built-in files and the components to the engine, and runs the command.
 
+#![forbid(unsafe_code)]
+
 use std::process::ExitCode;
 
 use include_dir::{Dir, include_dir};

@@ -9,8 +9,6 @@
 //! Most other modules run the probe or the shell prelude on this machine, in a temporary directory,
 //! with stubs for programs such as `apt-get` and `systemctl`.
 
-#![expect(clippy::unwrap_used, reason = "a case that cannot be read ends its test")]
-
 pub(crate) mod probe_response;
 mod api;
 mod apt;

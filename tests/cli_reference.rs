@@ -61,7 +61,7 @@ fn render_command(command: &Command, parent: &str, heading: &str) -> String {
 
 /// Renders an argument as a list item on one line.
 fn render_argument(arg: &Arg) -> String {
-    let short = arg.get_short().map(|letter| format!("`-{letter}`, ")).unwrap_or_default();
+    let short = arg.get_short().map_or_default(|letter| format!("`-{letter}`, "));
     let help = sentences(arg.get_long_help().or(arg.get_help())).replace("\n\n", " ");
     let aliases = arg.get_visible_aliases().unwrap_or_default();
     let mut item = format!("- {short}`{arg}`: {help}");
@@ -87,7 +87,7 @@ fn labelled_list(label: &str, items: impl Iterator<Item = String>) -> String {
 
 /// Returns help text with its final period, which clap removes from a single paragraph.
 fn sentences(help: Option<&StyledStr>) -> String {
-    let text = help.map(ToString::to_string).unwrap_or_default();
+    let text = help.map_or_default(ToString::to_string);
     if text.is_empty() || text.ends_with('.') { text } else { format!("{text}.") }
 }
 

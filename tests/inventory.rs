@@ -5,8 +5,6 @@
 //! such lines must produce none. `HACLUSTER_CASES=update` rewrites these lines in place; add or
 //! remove lines by hand when their number changes.
 
-#![expect(clippy::unwrap_used, reason = "unreadable test data should fail the test")]
-
 mod combinations;
 mod consumers;
 mod damage;

@@ -31,10 +31,10 @@ lint_python() {
         python_files "$@" | xargs -r "$python" -m ruff format --check "${options[@]}"
 }
 
-# Only the Python that runs on hosts needs type annotations.
+# Only the Python that runs on hosts needs type annotations. The oldest version there is that of Debian 12.
 check_python_types() {
     local python
-    python=$(tests/python) && python_files | grep -v '^tests/' | xargs "$python" -m mypy --strict --cache-dir target/mypy
+    python=$(tests/python) && python_files | grep -v '^tests/' | xargs "$python" -m mypy --strict --python-version 3.11 --cache-dir target/mypy
 }
 
 lint_workflows() {

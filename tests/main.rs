@@ -1,7 +1,5 @@
 //! The crate that holds all integration tests, with one module per subject.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on panics, in helpers too")]
-
 mod aliases;
 mod alone;
 mod app_builds;
@@ -44,7 +42,7 @@ mod vagrant;
 mod validate;
 
 // The test harness has no `main` of ours.
-#[ctor::ctor]
+#[ctor::ctor(unsafe)]
 fn register_components() {
     hacluster::component::register();
 }

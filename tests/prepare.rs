@@ -9,7 +9,7 @@ fn need_rust_output(commands: &str) -> String {
     let dir = tempfile::tempdir().unwrap();
     let tools = [
         ("cargo", format!("case \" {commands} \" in *\" $1 \"*) ;; *) exit 101 ;; esac")),
-        ("rustc", "echo rustc 1.95.0".to_owned()),
+        ("rustc", "echo rustc 1.100.0".to_owned()),
     ];
     for (name, text) in tools {
         let path = dir.path().join(name);

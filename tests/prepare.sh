@@ -2,7 +2,7 @@
 # This file is sourced. The lab installs its own dependencies.
 # shellcheck shell=bash
 
-RUST_WANTED=1.95
+RUST_WANTED=1.100
 say() { printf '%s\n' "$*"; }
 stop() { printf '%s: %s\n' "${0##*/}" "$*" >&2; exit 1; }
 

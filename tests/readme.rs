@@ -66,7 +66,7 @@ pub(crate) fn assert_toml_blocks_parse(pages: impl IntoIterator<Item = (String, 
         fenced_blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b))
     };
     let blocks: Vec<(String, String)> = pages.into_iter().flat_map(of_page).collect();
-    assert!(!blocks.is_empty());
+    assert_ne!(blocks, [] as [(std::string::String, std::string::String); 0]);
     for (name, block) in blocks {
         assert_toml_block_parses(&name, &block, &first);
     }
@@ -234,7 +234,7 @@ fn port_row(row: &PortRule, inventory: &Inventory) -> String {
         (protocol, Some(number)) => format!("{number}/{protocol}"),
         (_, None) => "`app.node_port`".to_owned(),
     };
-    let key = row.key().map(|key| format!(" `{key}`")).unwrap_or_default();
+    let key = row.key().map_or_default(|key| format!(" `{key}`"));
     let from: Vec<String> = row.from.iter().map(who).collect();
     let from = if from.is_empty() { "none".to_owned() } else { from.join(", ") };
     format!("| {port}{key} | {} | `{}` | {from} | {} |", row.service, row.on, row.why)

@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@v4
       - name: Check that the tag names the version in Cargo.toml
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - if: runner.os == 'Linux'
         env:
           TARGET_CC: musl-gcc

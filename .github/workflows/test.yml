@@ -18,13 +18,14 @@ jobs:
     timeout-minutes: 90
     # The tests need Debian, and the lab needs namespaces, mounts and cgroups.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --cgroupns=host --tmpfs /run:exec --volume /root/.cache
     steps:
       - uses: actions/checkout@v4
         with:
           # The compatibility tests read earlier releases from the history.
           fetch-depth: 0
+      - uses: actions/setup-python@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
         env:
@@ -41,7 +42,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: cargo build --locked
       - name: Remove the runner's own PostgreSQL
         run: |
@@ -55,10 +56,11 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --cgroupns=host --tmpfs /run:exec --volume /root/.cache
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/setup-python@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: tests/lab/lab prepare
       - run: cargo test --locked --test lab -- vagrant-docker
@@ -72,7 +74,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: cargo install --debug --locked --path .
       - name: Create secrets, validate an inventory and render a probe
         working-directory: ${{ runner.temp }}

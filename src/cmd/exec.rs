@@ -66,7 +66,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
         }
         let run = async |name: &&str| match (reached.ok.get(*name), reached.failed.get(*name)) {
             (Some(link), _) => link.run(&script, timeout, None).await.map_err(|error| error.to_string()),
-            (None, failed) => Err(failed.map(|error| error.why.clone()).unwrap_or_default()),
+            (None, failed) => Err(failed.map_or_default(|error| error.why.clone())),
         };
         Ok::<_, Failure>(join_all(names.iter().map(run)).await)
     });

@@ -61,6 +61,6 @@ mod tests {
         let text =
             "path = \"/etc/{{ it.name }}.env\"\nx = \"{{ computed.etcd | join(',') }} {{ vip.database }}\"";
         assert_eq!(placeholders(text), ["computed.etcd", "it.name", "join", "vip.database"]);
-        assert!(placeholders("no {{").is_empty());
+        assert_eq!(placeholders("no {{"), [""; 0]);
     }
 }

@@ -38,9 +38,9 @@ pub(crate) fn overrides(inventory: &Inventory, host: &Host) -> Vec<String> {
             || (key == "user" && host.ssh_user != "root")
             || [&*host.path, "ssh"].iter().any(|table| inventory.is_written(&format!("{table}.{key}")))
     };
-    let default_user = Some(&*inventory.ssh.user).filter(|_| inventory.is_written("ssh.user"));
+    let default_user = inventory.is_written("ssh.user").then_some(&*inventory.ssh.user);
     let jumps = host.ssh_jump.iter().map(|jump| {
-        let user = jump.user.as_deref().or(default_user).map(|user| format!("{user}@")).unwrap_or_default();
+        let user = jump.user.as_deref().or(default_user).map_or_default(|user| format!("{user}@"));
         let port = if jump.port == 22 { String::new() } else { format!(":{}", jump.port) };
         if jump.host.contains(':') {
             format!("{user}[{}]{port}", jump.host)

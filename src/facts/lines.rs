@@ -178,7 +178,7 @@ pub(super) fn parse_change_time_row(
 /// empty if the unit never started.
 fn parse_timestamp(text: &str) -> Option<u64> {
     let time = jiff::civil::DateTime::strptime("%a %Y-%m-%d %H:%M:%S UTC", text).ok()?;
-    let stamp = time.to_zoned(jiff::tz::TimeZone::UTC).ok()?.timestamp();
+    let stamp = time.to_zoned_datetime(jiff::tz::TimeZone::UTC).ok()?.timestamp();
     u64::try_from(stamp.as_second()).ok()
 }
 

@@ -37,7 +37,7 @@ pub(super) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
         let address = vip.map_or_else(|| host.address.to_string(), ToString::to_string);
         let pooler = inventory.setting("pgbouncer.port").filter(|_| host.has("pgbouncer"));
         let (port, pooler) =
-            (inventory.postgres.port.to_string(), pooler.map(ToString::to_string).unwrap_or_default());
+            (inventory.postgres.port.to_string(), pooler.map_or_default(ToString::to_string));
         needs.add_perl_query(PROGRAM, &[address, host.address.to_string(), port, pooler]);
         needs.services.add_sql(&largest_client_query(inventory));
     }
@@ -113,8 +113,7 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
             }
             ("client", Refusal::Certificate) => format!("run `{HACLUSTER} apply`"),
             ("client", Refusal::Full) => {
-                let client =
-                    largest_client(cluster, primary).map(|text| format!("{text}; ")).unwrap_or_default();
+                let client = largest_client(cluster, primary).map_or_default(|text| format!("{text}; "));
                 format!("{client}end sessions, or raise max_connections in [postgres]")
             }
             _ => continue,

@@ -57,8 +57,7 @@ fn read_other_regions(name: &str, tables: &Tables) -> Vec<(String, Result<Tables
         let (inventory, problems) =
             read_for(Purpose::OtherRegion, &path.to_string_lossy(), &bytes, tables.catalog);
         let error = problems.iter().find(|problem| problem.severity == Severity::Error);
-        let describe =
-            || error.map(|error| format!("{}: {}", error.location(), error.message)).unwrap_or_default();
+        let describe = || error.map_or_default(|error| format!("{}: {}", error.location(), error.message));
         inventory.filter(|_| error.is_none()).map(|inventory| inventory.tables).ok_or_else(describe)
     };
     let others = region_files(tables).into_iter().filter(|file| is_region_file(file) && !own.ends_with(file));

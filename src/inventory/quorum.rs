@@ -218,7 +218,7 @@ mod tests {
         assert_eq!(votes(&[1, 1, 1], 1).tolerated(), ["any 1 node", "nas"]);
         assert_eq!(votes(&[1, 1, 1, 1, 1], 0).tolerated(), ["any 2 nodes"]);
         assert_eq!(votes(&[1, 1], 1).tolerated(), ["any 1 node", "nas"]);
-        assert!(votes(&[1], 0).tolerated().is_empty());
+        assert_eq!(votes(&[1], 0).tolerated(), [""; 0]);
         assert_eq!(votes(&[1], 0).fatal(), ["n1"]);
         assert!(!Votes { hosts: Vec::new() }.survives(&[]));
     }
@@ -239,6 +239,6 @@ mod tests {
         assert_eq!(votes(&[1, 1, 1], 2).tolerated_sequentially(), ["all 3 nodes", "nas, then any 1 node"]);
         assert_eq!(votes(&[1, 1, 1], 0).tolerated_sequentially(), ["any 1 node"]);
         assert_eq!(votes(&[1, 1, 1, 1, 1], 0).tolerated_sequentially(), ["any 3 nodes"]);
-        assert!(votes(&[1], 0).tolerated_sequentially().is_empty());
+        assert_eq!(votes(&[1], 0).tolerated_sequentially(), [""; 0]);
     }
 }

@@ -216,6 +216,6 @@ mod tests {
         let hosts = parse("seed.toml", text.as_bytes()).unwrap().hosts();
         assert_eq!(hosts[3].etcd_members.len(), 1);
         assert_eq!(hosts[3].etcd_members[0].name, "nas-a");
-        assert!(hosts[1].etcd_members.is_empty());
+        assert_eq!(hosts[1].etcd_members, []);
     }
 }

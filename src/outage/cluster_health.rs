@@ -328,7 +328,7 @@ mod tests {
             load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into()).cluster.hosts;
         assert!(hosts.iter().all(|host| lost_quorums(&hosts, host).is_empty()));
         assert_eq!(lost_quorums(&hosts[2..], &hosts[3]), ["etcd"]);
-        assert!(lost_quorums(&hosts[2..], &hosts[2]).is_empty());
+        assert_eq!(lost_quorums(&hosts[2..], &hosts[2]), [""; 0]);
         assert_eq!(lost_quorums(&hosts[..2], &hosts[0]), ["etcd"]);
     }
 }

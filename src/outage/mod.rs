@@ -213,7 +213,7 @@ impl<'a> Outage<'a> {
             script,
             timeout,
             proxy: self.workspace.inventory.network.proxy.as_deref().map(str::to_owned),
-            known_secrets: self.workspace.secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
+            known_secrets: self.workspace.secrets.as_deref().map_or_default(Secrets::mask),
         };
         let reporter = Reporter::for_read_only(self.ui);
         let result = self.hosts.run_detached(host, step, &reporter).await;

@@ -104,9 +104,8 @@ fn describe_group_steps(
     let member = |a: &Assessment| resources[a.index].item.clone();
     let last = restarts().find_map(|a| group.plan_handover(&a.host, member(a).as_deref(), view).ok()?);
     let why = package_updates::restart_cause_suffix(restarts());
-    let last = last
-        .map(|h| format!(", {} last, after a {} to another member", h.from, h.operation))
-        .unwrap_or_default();
+    let last =
+        last.map_or_default(|h| format!(", {} last, after a {} to another member", h.from, h.operation));
     match group.tally(view) {
         Some(votes) => format!(
             "{name}: {count} {steps}{why}, one at a time with a health check after each{last}; member failures tolerated: {} before, {} during",

@@ -87,7 +87,7 @@ pub(super) fn describe_guest_restarts(plan: &Plan, resources: &[Resource], view:
     let describe = |((unit, group), found): ((String, GroupId), Vec<&Assessment>)| {
         let hosts = group.rolling_order(found.iter().map(|a| a.host.to_string()).collect(), view);
         let leader_host = group.leader_host(view).filter(|leader| hosts.contains(leader));
-        let last = leader_host.map(|leader| format!(" ({leader} is the current leader)")).unwrap_or_default();
+        let last = leader_host.map_or_default(|leader| format!(" ({leader} is the current leader)"));
         format!(
             "{unit} restarts{}, one node at a time: {}{last}",
             restart_cause_suffix(found.into_iter()),

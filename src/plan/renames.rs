@@ -235,7 +235,7 @@ sysctl = { "vm.swappiness" = "1" }
         ] {
             assert_eq!(renames.current_names(old), [new], "{old}");
         }
-        assert!(renames.current_names("shop/*").is_empty());
+        assert_eq!(renames.current_names("shop/*"), [""; 0]);
         assert_eq!(renames.former_ids("n1/command:migrate").collect::<Vec<_>>(), ["n1/command:first start"]);
     }
 
@@ -255,6 +255,6 @@ sysctl = { "vm.swappiness" = "1" }
         assert_eq!(ids, ["n1/command:migrate", "n1/assert:mounted", "n1/wait:ready"]);
         let renames = Renames::new(&Aliases::default(), &resources);
         assert_eq!(renames.current_id("n1/command:one".to_owned()), "n1/command:migrate");
-        assert!(renames.current_names("wait:three").is_empty());
+        assert_eq!(renames.current_names("wait:three"), [""; 0]);
     }
 }

@@ -83,7 +83,7 @@ impl PlanWalk<'_> {
 
     fn defer(&mut self, resource: &Resource) {
         let why = resource.hosts.iter().find_map(|host| self.observed.unreachable.get(host));
-        let why = why.map(|unreachable| unreachable.why.clone()).unwrap_or_default();
+        let why = why.map_or_default(|unreachable| unreachable.why.clone());
         self.plan.deferred.insert(resource.id.to_string(), why);
     }
 

@@ -58,7 +58,7 @@ pub fn files(overrides: Option<&Path>, templates: Option<&Path>) -> (SourceFiles
     let has_template = |name: &str| templates.is_some_and(|dir| dir.join(name).exists());
     let user_files = overrides.and_then(|dir| dir.read_dir().ok()).into_iter().flatten().flatten();
     for path in user_files.map(|entry| entry.path()) {
-        let name = path.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
+        let name = path.file_name().map_or_default(|n| n.to_string_lossy().into_owned());
         let display_path = path.display().to_string();
         if path.extension().is_none_or(|extension| !extension.eq_ignore_ascii_case("toml")) {
             continue;

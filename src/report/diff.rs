@@ -112,7 +112,7 @@ pub fn redact_old_secrets(old: &str, new: &str, masked: &str) -> String {
         // Close a quote that the prefix opens, so that the file can still be parsed and compared by
         // key.
         let quote = ['"', '\''].into_iter().find(|quote| start.matches(*quote).count() % 2 == 1);
-        format!("{start}{OLD_SECRET_PLACEHOLDER}{}", quote.map(String::from).unwrap_or_default())
+        format!("{start}{OLD_SECRET_PLACEHOLDER}{}", quote.map_or_default(String::from))
     };
     let mut hidden: String = old.lines().map(|line| hide(line) + "\n").collect();
     if !old.ends_with('\n') {

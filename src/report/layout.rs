@@ -221,6 +221,6 @@ mod tests {
             );
         }
         assert_eq!(lines.len(), 8);
-        assert!(compute_layout(&[]).boxes.is_empty());
+        assert_eq!(compute_layout(&[]).boxes, []);
     }
 }

@@ -82,7 +82,7 @@ impl<'a> PlanEntry<'a> {
     pub(super) fn text(&self, hosts: &str, paint: OutputStyle) -> String {
         let action = self.action;
         let once = if action.is_run_once() { "once, " } else { "" };
-        let lines = self.lines.map(|lines| format!(", {}", pluralize(lines, "line"))).unwrap_or_default();
+        let lines = self.lines.map_or_default(|lines| format!(", {}", pluralize(lines, "line")));
         let reason = match self.reason() {
             none if none.is_empty() => none,
             reason => format!(" ({reason})"),

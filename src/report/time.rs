@@ -15,7 +15,7 @@ pub(crate) fn unix_now() -> f64 {
 
 pub(crate) fn format_unix_time(time: f64, zone: &TimeZone, format: &str) -> String {
     let time = SignedDuration::try_from_secs_f64(time).and_then(Timestamp::from_duration);
-    time.unwrap_or_default().to_zoned(zone.clone()).strftime(format).to_string()
+    time.unwrap_or_default().to_zoned_datetime(zone.clone()).strftime(format).to_string()
 }
 
 pub(crate) fn format_span(seconds: f64) -> String {

@@ -43,7 +43,7 @@ impl Salvage {
         let mut secrets = Secrets::generate(cluster, now)?;
         secrets.recovered = true;
         secrets.values.extend(generate_values(reissue));
-        secrets.values.extend(outdated.map(|file| file.values.clone()).unwrap_or_default());
+        secrets.values.extend(outdated.map_or_default(|file| file.values.clone()));
         for (name, found) in &self.values {
             let Some((common, others)) = found.split_first() else { continue };
             secrets.values.insert(name.clone(), common.clone());

@@ -1,6 +1,5 @@
 //! Tests of the secrets store.
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use tempfile::TempDir;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use russh::client::{self, Config, Handle};
 use russh::keys::{Algorithm, HashAlg, PublicKey, PublicKeyOrCertificate};
-use russh::{AlgorithmKind, Preferred, cipher};
+use russh::{AlgorithmKind, cipher};
 
 use super::error::{ChangedKey, TransportError, UnknownKey, unreachable_error};
 use super::fingerprint;
@@ -55,18 +55,13 @@ pub(super) async fn connect(
     let known = read_known_hosts(target)?;
     let pins: Vec<PinnedKey> = known.pins().collect();
     let certificates = if known.has_authority() { HOST_KEY_ALGORITHMS.to_vec() } else { Vec::new() };
-    let config = Config {
-        preferred: Preferred {
-            key: Cow::Owned(host_key_algorithms(&pins)),
-            host_key_certificates: Cow::Owned(certificates),
-            cipher: Cow::Borrowed(&CIPHERS),
-            ..Preferred::DEFAULT
-        },
-        keepalive_interval: Some(KEEPALIVE),
-        keepalive_max: KEEPALIVE_MAX,
-        nodelay: true,
-        ..Config::default()
-    };
+    let mut config = Config::default();
+    config.preferred.key = Cow::Owned(host_key_algorithms(&pins));
+    config.preferred.host_key_certificates = Cow::Owned(certificates);
+    config.preferred.cipher = Cow::Borrowed(&CIPHERS);
+    config.keepalive_interval = Some(KEEPALIVE);
+    config.keepalive_max = KEEPALIVE_MAX;
+    config.nodelay = true;
     let guard = HostKeyGuard { target: target.clone(), known, notes: notes.cloned() };
     match client::connect_stream(Arc::new(config), stream, guard.clone()).await {
         Ok(handle) => Ok(handle),
@@ -126,6 +121,7 @@ impl From<russh::Error> for HandshakeError {
 impl client::Handler for HostKeyGuard {
     type Error = HandshakeError;
 
+    #[expect(clippy::unused_async_trait_impl, reason = "russh declares the method as asynchronous")]
     async fn check_server_key(&mut self, presented: &PublicKeyOrCertificate) -> Result<bool, HandshakeError> {
         let key = presented.public_key();
         let verdict = match presented.certificate() {

@@ -4,7 +4,6 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use russh::Preferred;
 use russh::client::{self, Config};
 use russh::keys::{Algorithm, EcdsaCurve, HashAlg, PublicKey, PublicKeyOrCertificate};
 use tokio::time::timeout;
@@ -68,11 +67,9 @@ async fn fetch_host_key(
     dialer: &Dialer,
     family: Vec<Algorithm>,
 ) -> Result<PublicKey, TransportError> {
-    let config = Config {
-        preferred: Preferred { key: Cow::Owned(family), ..Preferred::DEFAULT },
-        nodelay: true,
-        ..Config::default()
-    };
+    let mut config = Config::default();
+    config.preferred.key = Cow::Owned(family);
+    config.nodelay = true;
     let exchange = async {
         let pipe = dialer.open_stream(target).await?;
         match client::connect_stream(Arc::new(config), pipe, HostKeyCapture).await {
@@ -112,6 +109,7 @@ impl From<russh::Error> for KeyCaptureOutcome {
 impl client::Handler for HostKeyCapture {
     type Error = KeyCaptureOutcome;
 
+    #[expect(clippy::unused_async_trait_impl, reason = "russh declares the method as asynchronous")]
     async fn check_server_key(
         &mut self,
         presented: &PublicKeyOrCertificate,

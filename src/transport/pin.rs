@@ -68,7 +68,7 @@ fn replace_pin(text: &str, host: &str, key: &str) -> String {
 }
 
 fn pin_line(host: &str, key: &str, hashed: bool) -> String {
-    let name = Some(host).filter(|_| hashed).and_then(hash_host_name).unwrap_or_else(|| host.to_owned());
+    let name = hashed.then_some(host).and_then(hash_host_name).unwrap_or_else(|| host.to_owned());
     format!("{name} {key}\n")
 }
 

@@ -37,7 +37,7 @@ impl Workspace {
                 etcd_members: recorded_names(ledger, "etcd_member").map(str::to_owned).collect(),
             }
         } else {
-            let roles = self.hosts.first().map(|host| host.roles.clone()).unwrap_or_default();
+            let roles = self.hosts.first().map_or_default(|host| host.roles.clone());
             let etcd_members = roles.contains(&"etcd").then(|| name.to_owned()).into_iter().collect();
             FormerNode { name, address, roles, site: None, tags: Vec::new(), etcd_members }
         };

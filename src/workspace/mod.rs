@@ -135,7 +135,7 @@ impl Workspace {
             resources,
             stores,
             builds,
-            mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
+            mask: secrets.as_deref().map_or_default(Secrets::mask),
             secrets,
             secrets_unavailable: unavailable,
             external_secrets: external,

@@ -38,7 +38,7 @@ impl<'w> Preview<'w> {
     }
 
     fn facts(&self, resource: &Resource) -> Facts {
-        self.host(resource).map(placeholder_facts).unwrap_or_default()
+        self.host(resource).map_or_default(placeholder_facts)
     }
 
     /// Downgrades a rendering error to a warning if the template might render with the host's real facts.

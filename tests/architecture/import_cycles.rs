@@ -67,7 +67,7 @@ impl ModuleGraph {
         };
         while let Some(word) = segments.next_if(|word| ["crate", "super", "self"].contains(word)) {
             if word == "super" {
-                current = current.rsplit_once("::").map(|(above, _)| above.to_owned()).unwrap_or_default();
+                current = current.rsplit_once("::").map_or_default(|(above, _)| above.to_owned());
             }
         }
         while let Some(word) = segments.next_if(|word| self.code.contains_key(&join(&current, word))) {

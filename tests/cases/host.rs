@@ -15,7 +15,7 @@ pub(super) fn run_probe(needs: &Needs, dir: &Path) -> Facts {
     let dir_path = dir.to_str().unwrap();
     let body = probe_body(needs, NONCE).replace(HOST_STATE_DIR, dir_path);
     let short = body.replacen(", 10, ", ", 1, ", 1);
-    assert!(short != body);
+    assert_ne!(short, body);
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
     // Run the probe from a file, because it can be longer than the limit for a command-line argument.
     let script = dir.join("body");

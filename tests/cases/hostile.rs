@@ -163,5 +163,5 @@ fn a_real_probe_of_awkward_files_is_parsed_correctly() {
     assert!(matches!(facts.public_keys[&path_of("pipe")], Fact::Unreadable(_)));
     assert_eq!((&facts.checks["exit 3"], &facts.checks["true"]), (&Fact::Present(3), &Fact::Present(0)));
     assert_eq!(facts.users["nobody-here"], Fact::Absent);
-    assert!(!facts.identity.hostname.is_empty());
+    assert_ne!(facts.identity.hostname, "");
 }

@@ -40,7 +40,7 @@ fn json_lines(cluster: &TestProject, arguments: &[&str]) -> Vec<Value> {
 /// Returns the problems that `validate` reports, each as `CODE FILE:LINE` and with its message and hint.
 fn problems(cluster: &TestProject) -> Vec<(String, String)> {
     let lines = json_lines(cluster, &["validate"]);
-    assert!(!lines.is_empty());
+    assert_ne!(lines, [] as [serde_json::Value; 0]);
     let describe = |problem: &Value| {
         let (place, text) = (&problem["locations"][0], |value: &Value| value.as_str().unwrap().to_owned());
         let location = format!("{} {}:{}", &text(&problem["code"])[4..], text(&place["file"]), place["line"]);

@@ -90,7 +90,7 @@ fn every_diagnostic_shows_its_line_and_a_hint_that_works() {
     for case in cases() {
         let result = inventory::parse("cluster.toml", &fs::read(&case).unwrap());
         let (all, name) = (problems(&result), case.file_stem().unwrap().to_string_lossy());
-        let before = all.first().map(|problem| diagnostics(&problem.source.text)).unwrap_or_default();
+        let before = all.first().map_or_default(|problem| diagnostics(&problem.source.text));
         for problem in all {
             let shown = render(problem);
             let is_located = has_location(problem, &shown) && has_line(problem, &shown);

@@ -84,9 +84,7 @@ impl SecretScanner {
                 while !is_done.load(Ordering::Relaxed) {
                     // Reload the secrets because there are none before the first plan, and a
                     // rotation changes them.
-                    self.add_secrets(
-                        workdir.secrets().map(|secrets| secrets.sensitive_values()).unwrap_or_default(),
-                    );
+                    self.add_secrets(workdir.secrets().map_or_default(|secrets| secrets.sensitive_values()));
                     self.scan_processes(&self.patterns());
                     thread::park_timeout(self.interval);
                 }
@@ -147,7 +145,7 @@ impl SecretScanner {
 
     /// Searches the files below `directory` in the operator's directory, for all secrets that it has now.
     pub fn scan_operator_files(&self, workdir: &OperatorDir, directory: &str) {
-        self.add_secrets(workdir.secrets().map(|secrets| secrets.sensitive_values()).unwrap_or_default());
+        self.add_secrets(workdir.secrets().map_or_default(|secrets| secrets.sensitive_values()));
         let patterns = self.patterns();
         visit_files(&workdir.path(directory), &mut |path, text| {
             for name in patterns.find_in(text) {
@@ -345,7 +343,7 @@ fn search_host(lab: &Lab, host: &str, patterns: &SecretPatterns, search_script: 
 /// Returns whether a file is meant to hold secrets: the operator's secrets file, or a password file
 /// of the lab's own tools.
 fn is_secret_store(path: &Path) -> bool {
-    let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
+    let name = path.file_name().map_or_default(|name| name.to_string_lossy());
     ["secrets.", "pgpass", "login.json"].iter().any(|start| name.starts_with(start))
 }
 

@@ -10,7 +10,7 @@ pub(crate) fn seed() -> u64 {
         return seed;
     }
     let head = Command::new("git").args(["-C", env!("CARGO_MANIFEST_DIR"), "rev-parse", "HEAD"]).output();
-    let commit = head.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
+    let commit = head.map_or_default(|output| String::from_utf8_lossy(&output.stdout).into_owned());
     commit.get(..7).and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or(0)
 }
 

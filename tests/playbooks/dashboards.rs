@@ -23,7 +23,7 @@ fn problems_of(tables: &str) -> String {
     files.insert("shop.toml".to_owned(), Source::new("shop.toml", text));
     let context = example_inventory("lab.toml").context();
     let result = playbook::read(&files).and_then(|all| expand(&all, &context, &Renderer::new(None, None)));
-    result.err().map(|problems| problems.to_string()).unwrap_or_default()
+    result.err().map_or_default(|problems| problems.to_string())
 }
 
 #[test]

@@ -4,8 +4,6 @@
 //! pairs. `refusals` records the combinations that hacluster refuses. Every other choice must be accepted:
 //! `rendering` describes its nodes, and `check.py` checks that description.
 
-#![expect(clippy::print_stdout, reason = "the test reports its counts, and each conflict that it finds")]
-
 mod covering;
 mod factors;
 mod project;

@@ -92,7 +92,8 @@ fn any_string_value_is_accepted_or_rejected() {
         if inventory::parse("cluster.toml", file.as_bytes()).is_ok()
             && file.lines().all(|line| line.matches('"').count() % 2 == 0)
         {
-            value_spans.extend(quotes.chunks_exact(2).map(|pair| (files.len(), pair[0] + 1..pair[1])));
+            value_spans
+                .extend(quotes.as_chunks::<2>().0.iter().map(|pair| (files.len(), pair[0] + 1..pair[1])));
             files.push(file);
         }
     }

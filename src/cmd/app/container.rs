@@ -76,7 +76,7 @@ pub(super) fn restart(ui: &Ui, workspace: &Workspace, name: &str) -> Result<Exit
                 script: Script::new(app.restart_script()),
                 timeout: workspace.inventory.ssh.step_timeout.length(),
                 proxy: None,
-                known_secrets: workspace.secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
+                known_secrets: workspace.secrets.as_deref().map_or_default(Secrets::mask),
             };
             locked.run_detached(node, step, &()).await.map_err(|why| Failure::on_host(node, why))?;
             ui.json(&serde_json::json!({ "type": "restarted", "app": name, "host": node }))?;

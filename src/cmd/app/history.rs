@@ -134,7 +134,7 @@ pub(super) fn releases(ui: &Ui, workspace: &Workspace, name: &str) -> Result<Exi
         };
         let time = Timestamp::from_second(*time).unwrap_or_default();
         ui.json(&json!({ "type": "release", "app": name, "time": time.to_string(), "image": image, "result": result }))?;
-        let time = time.to_zoned(zone.clone()).strftime("%F %T %Z").to_string();
+        let time = time.to_zoned_datetime(zone.clone()).strftime("%F %T %Z").to_string();
         rows.push(vec![time, sanitize_line(image), result.to_owned()]);
     }
     let table = format_table(&["TIME", "IMAGE", "RESULT"], &rows);

@@ -93,7 +93,7 @@ fn continue_rotation(
     let has_advanced = is_complete
         && !shared_secrets::waits_for_other_region(ui, globals, workspace)
         && workspace.advance_secrets_rotation(ui)?;
-    let held = workspace.secrets.as_deref().map(Secrets::held_names).unwrap_or_default().join(", ");
+    let held = workspace.secrets.as_deref().map_or_default(Secrets::held_names).join(", ");
     if held.is_empty() {
         return Ok(None);
     }

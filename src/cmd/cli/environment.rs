@@ -35,7 +35,7 @@ pub(crate) fn warnings(variables: impl Iterator<Item = String>) -> Vec<String> {
     let warning = |name: &String| {
         let similar =
             nearest(&name[PREFIX.len()..], known.iter().filter_map(|name| name.strip_prefix(PREFIX)));
-        let hint = similar.map(|similar| format!("; did you mean {PREFIX}{similar}?")).unwrap_or_default();
+        let hint = similar.map_or_default(|similar| format!("; did you mean {PREFIX}{similar}?"));
         format!("warning: ignoring unknown environment variable {name}{hint}")
     };
     unknown.iter().map(warning).collect()

@@ -55,7 +55,7 @@ pub(super) fn with_grouped_commands(root: Command) -> Command {
         template.push_str(&format!("\n{header}{heading}:{header:#}\n"));
         for name in names {
             let about = root.find_subcommand(name).and_then(Command::get_about);
-            let about = about.map(ToString::to_string).unwrap_or_default();
+            let about = about.map_or_default(ToString::to_string);
             template.push_str(&format!("  {literal}{name:width$}{literal:#}  {about}\n"));
         }
     }

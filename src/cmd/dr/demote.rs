@@ -62,8 +62,7 @@ async fn prepare(
         Role::Fenced => accepted_loss(region, primary, args)?,
         _ => args.accept_data_loss.then(|| format!("{name} may have WAL that {} lacks", primary.name())),
     };
-    let loss =
-        loss.map(|loss| format!("{loss}. The commits in that WAL are discarded.\n")).unwrap_or_default();
+    let loss = loss.map_or_default(|loss| format!("{loss}. The commits in that WAL are discarded.\n"));
     Ok(format!("{name} becomes a standby of {}.\n{loss}", primary.name()))
 }
 

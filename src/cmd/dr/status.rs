@@ -46,7 +46,7 @@ pub(super) fn show(ui: &Ui, own: &Region<'_>, others: &[Region<'_>]) -> Result<E
 
 fn row(region: &Region<'_>, slot: Option<SlotState>) -> Vec<String> {
     let (state, leader) = (&region.state, region.state.leader_state());
-    let delay = state.delay().map(|delay| format!(" (delay {delay})")).unwrap_or_default();
+    let delay = state.delay().map_or_default(|delay| format!(" (delay {delay})"));
     let cells = [
         Some(region.name().to_owned()),
         Some(format!("{}{delay}", state.role.name())),

@@ -30,7 +30,7 @@ pub(crate) fn describe_drift(
         (name, "") => format!("{name} is missing"),
         (name, to) => format!("{name} is {to}, but was applied as {}", field.from),
     };
-    let drifted_fields = ledger.map(|ledger| drifted_fields(assessment, ledger)).unwrap_or_default();
+    let drifted_fields = ledger.map_or_default(|ledger| drifted_fields(assessment, ledger));
     // Also report the fields that exist on the host but that hacluster never set.
     let last = ledger.and_then(|ledger| ledger.resources.get(&*assessment.id));
     let was_applied = |field: &&FieldChange| last.is_some_and(|last| last.contains_key(&field.name));

@@ -118,7 +118,7 @@ fn declared_rows(workspace: &Workspace) -> Vec<Row> {
 fn add_data_backup(inventory: &Inventory, store: &Store, row: &mut Row) {
     let setting = |path: &str| inventory.setting(path).and_then(Json::as_str).unwrap_or_default();
     let is_on_host = inventory.has_built_in("backup") && setting("backup.repository") != "s3";
-    let host = Some(setting("backup.host")).filter(|_| is_on_host);
+    let host = is_on_host.then(|| setting("backup.host"));
     let own_schedule = Some(&*store.declared.schedule).filter(|schedule| !schedule.is_empty());
     let schedule = own_schedule.unwrap_or_else(|| setting("data_backup.schedule"));
     let has_offsite_copy = is_on_host && !setting("backup.offsite").is_empty();

@@ -235,7 +235,7 @@ fn apply_hostnames(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) 
     let mut rows = Vec::new();
     let all = draft.machines.iter_mut().chain(&mut draft.witness).chain(&mut draft.nas);
     for (at, machine) in all.enumerate() {
-        let identity = facts.get(&machine.name).map(|facts| facts.identity.clone()).unwrap_or_default();
+        let identity = facts.get(&machine.name).map_or_default(|facts| facts.identity.clone());
         if let Some(names) = &names {
             machine.name.clone_from(&names[at]);
         }

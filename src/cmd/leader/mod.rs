@@ -182,7 +182,7 @@ fn patronictl(call: &str) -> String {
 /// Returns a script that runs the `patronictl reinit` in `call`, and fails unless the replica then runs.
 fn reinit_script(cluster: &Cluster, member: &str, call: &str) -> String {
     let host = cluster.hosts.iter().find(|host| host.name == member);
-    let address = host.map(|host| host.address.to_string()).unwrap_or_default();
+    let address = host.map_or_default(|host| host.address.to_string());
     format!(
         "output=$({})\nprintf '%s\\n' \"$output\"\ncase $output in *Success*) ;; *) exit 1 ;; esac\n\
          member={} url=https://{address}:{}/patroni\n{}",

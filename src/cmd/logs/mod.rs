@@ -193,7 +193,8 @@ impl Timeline<'_> {
             "type": "log", "time": format!("{:.6}", entry.time), "host": host, "unit": unit,
             "priority": priority, "message": message,
         }))?;
-        let time = entry.time.to_zoned(self.zone.clone()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string();
+        let time =
+            entry.time.to_zoned_datetime(self.zone.clone()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string();
         let (paint, width) = (self.ui.paint(), self.host_width);
         let (time, host) = (paint.dim(&time), paint.cyan(&format!("{host:width$}")));
         let unit = sanitize_line(unit.trim_end_matches(".service"));

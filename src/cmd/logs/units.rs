@@ -95,7 +95,7 @@ fn logging_unit(resource: &Resource) -> Option<String> {
         return Some(format!("{template}@*.service"));
     }
     let Kind::Unit(unit) = &resource.kind else { return None };
-    let name = Some(unit.full_name()).filter(|_| !unit.masked)?;
+    let name = (!unit.masked).then(|| unit.full_name())?;
     Some(name.strip_suffix(".timer").map_or_else(|| name.clone(), |stem| format!("{stem}.service")))
 }
 

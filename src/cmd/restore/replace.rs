@@ -31,8 +31,7 @@ impl Recovered {
             self.last_commit.and_then(|seconds| SignedDuration::try_from_secs_f64(seconds).ok());
         let time = since_epoch
             .and_then(|time| Timestamp::from_duration(time).ok()?.round(jiff::Unit::Millisecond).ok());
-        let commit =
-            time.map(|time| format!(", last commit at {}", format_time(time, zone))).unwrap_or_default();
+        let commit = time.map_or_default(|time| format!(", last commit at {}", format_time(time, zone)));
         let position =
             if self.is_reached { "the target" } else { "the end of the archive, which has no later commit" };
         let plural = if self.databases == 1 { "" } else { "s" };

@@ -34,7 +34,7 @@ fn summarize(alerts: Option<&[FiringAlert]>) -> (String, LineSeverity) {
         return ("none firing".to_owned(), LineSeverity::Normal);
     }
     let describe = |alert: &FiringAlert| {
-        let node = alert.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        let node = alert.node.as_ref().map_or_default(|node| format!(" on {node}"));
         format!("{}{node}{}", alert.name, if alert.is_silenced { " (silenced)" } else { "" })
     };
     let is_critical = alerts.iter().any(|alert| alert.severity == "critical" && !alert.is_silenced);

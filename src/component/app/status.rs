@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn an_unreadable_node_is_not_an_outage_and_mixed_images_are_a_problem() {
         assert_eq!(assess([Some(("s:1", false)); 2]).outages, ["app"]);
-        assert!(assess([Some(("s:1", false)), None]).outages.is_empty());
+        assert_eq!(assess([Some(("s:1", false)), None]).outages, [""; 0]);
         let mixed = assess([Some(("s:1", true)), Some(("s:2", true))]);
         assert_eq!((&*mixed.lines[0].1, mixed.findings.problems.len()), ("shop: s:1 on a; s:2 on b", 1));
     }

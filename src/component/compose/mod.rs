@@ -87,7 +87,7 @@ fn find_file<'t>(table: &ComposeTable<'t>, request: &LocalRequest<'_>) -> Result
     let (written, renderer) = (table.file(), request.renderer);
     let name = written.trim_start_matches("./");
     let path: PathBuf = request.file.with_file_name("").join(name).components().collect();
-    let candidates = [Some(written), name.strip_prefix("templates/"), Some(name).filter(|_| !path.exists())];
+    let candidates = [Some(written), name.strip_prefix("templates/"), (!path.exists()).then_some(name)];
     if let Some(template) = candidates.into_iter().flatten().find(|candidate| renderer.has(candidate)) {
         return Ok(ComposeFile::Template(template));
     }

@@ -161,7 +161,7 @@ impl<'a> Loader<'a> {
         self.project.files.push(file.clone());
         let source = self.directory.find(file).and_then(|path| self.record(read_source(&path, &file.at)));
         self.is_incomplete |= source.is_none();
-        source.map(|source| self.parse(&source, variables)).unwrap_or_default()
+        source.map_or_default(|source| self.parse(&source, variables))
     }
 
     fn descend<'s>(&mut self, scope: Scope<'s>, at: &SourceLocation) -> Option<Scope<'s>> {
@@ -174,7 +174,7 @@ impl<'a> Loader<'a> {
 
     fn merge(&mut self, documents: &[Rc<Node>], scope: Scope<'_>) {
         for document in documents {
-            for entry in document.get("include").map(Node::items).unwrap_or_default() {
+            for entry in document.get("include").map_or_default(Node::items) {
                 self.include(entry, scope);
             }
             for (key, at, node) in document.entries() {
@@ -245,7 +245,7 @@ impl<'a> Loader<'a> {
         {
             let name = extends.text_of("service").or(extends.text()).unwrap_or_default();
             let file = extends.get("file").and_then(|file| Reference::read(scope.directory, file, "file"));
-            let documents = file.as_ref().map(|file| self.read(file, scope.variables)).unwrap_or_default();
+            let documents = file.as_ref().map_or_default(|file| self.read(file, scope.variables));
             let directory = file.as_ref().and_then(|file| file.path.parent()).unwrap_or(scope.directory);
             let others = if file.is_some() {
                 documents.first().and_then(|first| first.get("services"))

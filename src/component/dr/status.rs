@@ -61,7 +61,7 @@ fn describe_role(state: &RegionState) -> String {
 
 /// Describes the WAL that a standby region has not received yet, such as `2 kB (0.03 s)`.
 pub(crate) fn describe_lag(slot: SlotState) -> String {
-    let seconds = slot.lag_seconds.map(|seconds| format!(" ({seconds:.2} s)")).unwrap_or_default();
+    let seconds = slot.lag_seconds.map_or_default(|seconds| format!(" ({seconds:.2} s)"));
     slot.lag_bytes.map_or_else(|| "unknown".to_owned(), |bytes| format_bytes(bytes) + &seconds)
 }
 

@@ -144,6 +144,6 @@ upstreams = ["192.168.15.60:80"]
             section.outages
         };
         assert_eq!(outages([&[], &[]]), ["route"]);
-        assert!(outages([&[], &["192.168.15.60:80"]]).is_empty());
+        assert_eq!(outages([&[], &["192.168.15.60:80"]]), [""; 0]);
     }
 }

@@ -194,7 +194,7 @@ impl ResourceKind for EtcdMember {
             ActualState::Fields(have) if Some(&have) == self.desired_state().as_ref() => Change::None,
             ActualState::Unreadable(reason) => Change::Unreadable(reason),
             ActualState::Fields(have) if have.get("member").is_some_and(|m| m == LEARNER) => {
-                let id = self.row(etcd).map(|m| m.id.clone()).unwrap_or_default();
+                let id = self.row(etcd).map_or_default(|m| m.id.clone());
                 let start = FieldChange { from: LEARNER.to_owned(), ..FieldChange::new("start", "promote") };
                 Change::Update(vec![start, FieldChange::new("id", id)])
             }

@@ -93,7 +93,7 @@ impl ResourceKind for EtcdPassword {
     }
 
     fn desired_state(&self) -> Option<Fields> {
-        Some(self.wanted_hash().map(|hash| fields([("password", &hash)])).unwrap_or_default())
+        Some(self.wanted_hash().map_or_default(|hash| fields([("password", &hash)])))
     }
 
     fn actual_state(&self, host: &Facts, cluster: &View) -> ActualState {
@@ -108,7 +108,7 @@ impl ResourceKind for EtcdPassword {
         let wanted = self.wanted_hash();
         let local = host.hashes.get(&*self.path()).and_then(Fact::present).cloned();
         let found = wanted.filter(|hash| is_unknown || is_recorded(&hash)).or(local);
-        ActualState::Fields(found.map(|hash| fields([("password", &hash)])).unwrap_or_default())
+        ActualState::Fields(found.map_or_default(|hash| fields([("password", &hash)])))
     }
 
     /// Defers the password change while a host is unreachable, because the Patroni on that host

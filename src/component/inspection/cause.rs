@@ -206,8 +206,7 @@ impl Interruption<'_> {
                     format!("{} handed the primary role back to {}", event.node, event.subject),
                 ));
             }
-            let origin =
-                self.command().map(|command| format!(" by the command `{command}`")).unwrap_or_default();
+            let origin = self.command().map_or_default(|command| format!(" by the command `{command}`"));
             return Some(Cause::planned("switchover", format!("a planned switchover{origin}")));
         }
         match self.command()? {

@@ -80,7 +80,7 @@ pub(crate) struct Insights {
 impl Insights {
     pub(crate) fn new(members: &[&str], responses: &Responses<NodeActivity>, since: f64, now: f64) -> Self {
         let states = |node: &&str| {
-            let recorded = responses.by_node.get(*node).map(|node| node.states.clone()).unwrap_or_default();
+            let recorded = responses.by_node.get(*node).map_or_default(|node| node.states.clone());
             on_local_clock(recorded, responses.clock_offsets.get(*node).copied().unwrap_or_default())
         };
         let states: Vec<_> = members.iter().map(states).collect();

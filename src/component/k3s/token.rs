@@ -60,7 +60,7 @@ impl ResourceKind for K3sToken {
 
     fn desired_state(&self) -> Option<Fields> {
         let token = self.secret.as_ref().map(|secret| sha256(&format!("{}\n", secret.expose())));
-        Some(token.map(|token| fields([("token", &token)])).unwrap_or_default())
+        Some(token.map_or_default(|token| fields([("token", &token)])))
     }
 
     /// Reports no difference before the cluster has formed, because the first server sets the

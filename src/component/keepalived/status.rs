@@ -57,7 +57,7 @@ impl VipStatus {
     }
 
     fn summary(&self) -> (String, LineSeverity) {
-        let source = self.by.as_ref().map(|by| format!(" (reported by {by})")).unwrap_or_default();
+        let source = self.by.as_ref().map_or_default(|by| format!(" (reported by {by})"));
         let (holder_names, tone) = match (&*self.holders, self.known) {
             ([], true) => ("no node".to_owned(), LineSeverity::Critical),
             ([], false) => ("an unknown node".to_owned(), LineSeverity::Warning),

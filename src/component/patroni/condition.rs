@@ -83,7 +83,7 @@ fn add_member_condition(found: &mut HealthFindings, host: &Host, cluster: &Statu
         }
         return found.problems.push(format!("{name} is not a member of the Patroni cluster{cause}"));
     };
-    let source = known.reported_by.map(|by| format!(" (reported by {by})")).unwrap_or_default();
+    let source = known.reported_by.map_or_default(|by| format!(" (reported by {by})"));
     match (known.health, patroni.status_of(name)) {
         (Health::Healthy, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
             found.problems.push(format!("{name} is not on the primary's timeline{source}"));
@@ -101,7 +101,7 @@ fn add_member_condition(found: &mut HealthFindings, host: &Host, cluster: &Statu
             found.problems.push(format!("PostgreSQL on {name} is in state {state:?}{source}{cause}"));
         }
         (Health::Unhealthy, None) => {
-            let observer = known.reported_by.map(|by| format!(" to {by}")).unwrap_or_default();
+            let observer = known.reported_by.map_or_default(|by| format!(" to {by}"));
             let leader = held_lock.map(|_| format!(": it was the leader {}", patroni.describe_lock_age()));
             let stopped = (row.state == "stopped").then(|| ": it was stopped".to_owned());
             let detail = leader.or(stopped).unwrap_or_default();

@@ -43,7 +43,7 @@ fn collect_leaves(prefix: &str, want: &Value, have: Option<&Value>, both: &mut (
         return;
     }
     both.0.insert(prefix.to_owned(), leaf_text(want));
-    both.1.insert(prefix.to_owned(), have.map(leaf_text).unwrap_or_default());
+    both.1.insert(prefix.to_owned(), have.map_or_default(leaf_text));
 }
 
 pub(crate) fn leaf_text(value: &Value) -> String {

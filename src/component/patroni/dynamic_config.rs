@@ -215,10 +215,8 @@ impl ResourceKind for PatroniConfig {
         let text = resolver.template(&self.template)?;
         self.config = serde_json::from_str(&text)
             .map_err(|error| invalid_json_problem(&self.template, text, &error))?;
-        self.passwords = resolver
-            .secrets()
-            .map(|secrets| secrets.current_and_previous("patroni.rest"))
-            .unwrap_or_default();
+        self.passwords =
+            resolver.secrets().map_or_default(|secrets| secrets.current_and_previous("patroni.rest"));
         Ok(())
     }
 

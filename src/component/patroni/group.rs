@@ -278,7 +278,7 @@ impl Group for PatroniGroup {
         let describe = |leader| {
             format!("; {leader} is the primary, so writes stop for a few seconds while a replica takes over")
         };
-        let failover_note = departing_leader.map(describe).unwrap_or_default();
+        let failover_note = departing_leader.map_or_default(describe);
         let names = hosts.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         (!hosts.is_empty()).then(|| {
             format!(

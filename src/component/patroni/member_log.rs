@@ -26,7 +26,7 @@ pub(super) fn hook_problems(cluster: &StatusContext<'_>) -> Vec<String> {
 /// Returns the cause and the next command for an unhealthy member, as the end of a sentence.
 pub(super) fn explanation(cluster: &StatusContext<'_>, host: &str) -> String {
     let error = cluster.query_output(host, PROGRAM).map(|output| output.lines().nth(1).unwrap_or_default());
-    error.map(|error| explain(host, error)).unwrap_or_default()
+    error.map_or_default(|error| explain(host, error))
 }
 
 fn explain(host: &str, error: &str) -> String {

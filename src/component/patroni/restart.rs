@@ -194,10 +194,8 @@ impl ResourceKind for PatroniRestart {
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
-        self.passwords = resolver
-            .secrets()
-            .map(|secrets| secrets.current_and_previous("patroni.rest"))
-            .unwrap_or_default();
+        self.passwords =
+            resolver.secrets().map_or_default(|secrets| secrets.current_and_previous("patroni.rest"));
         Ok(())
     }
 

@@ -176,8 +176,8 @@ fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View
     let config = runtime_config(plan, host);
     let reload = config.and_then(|config| patroni_reload(config, plan, host));
     // A member that is still starting after a boot may load its former settings before the reload.
-    let is_starting = patroni.is_formed
-        && (view.services.patroni_runtime_config(host).is_none() || patroni.config.is_none());
+    let is_starting =
+        patroni.is_formed && patroni.statuses.get(&**host).is_none_or(|status| status["state"] != "running");
     if let Some(reload) = reload.filter(|_| is_starting && assessment.change.is_none()) {
         assessment.change = Change::Late(format!("known after {}", reload.id));
         return;
@@ -317,13 +317,12 @@ fn describe_downtime(step: &RestartStep, address: Option<&str>, view: &View) -> 
     match step {
         RestartStep::Handover(Handover { operation, from, to, .. }) => {
             let to = describe_target(to, view);
-            let vip_note = address.map(|a| format!("{a} moves from {from} to {to}; ")).unwrap_or_default();
+            let vip_note = address.map_or_default(|a| format!("{a} moves from {from} to {to}; "));
             Some(format!("{vip_note}writes stop for about 1 s during the {operation}"))
         }
         RestartStep::InPlace(host) => {
-            let vip_outage = address
-                .map(|a| format!(", and the VIP {a} is unavailable for that time"))
-                .unwrap_or_default();
+            let vip_outage =
+                address.map_or_default(|a| format!(", and the VIP {a} is unavailable for that time"));
             Some(format!("writes stop for about 3 s while {host} restarts{vip_outage}"))
         }
         RestartStep::Restart(_) | RestartStep::Stop(_) => None,

@@ -105,7 +105,7 @@ fn cells(host: &str, patroni: &PatroniView) -> [String; 4] {
     if is_stale(host, patroni) {
         return [role, state, String::new(), String::new()];
     }
-    let timeline = row.timeline.map(|number| number.to_string()).unwrap_or_default();
+    let timeline = row.timeline.map_or_default(|number| number.to_string());
     let lag = if row.role.contains("leader") {
         String::new()
     } else {

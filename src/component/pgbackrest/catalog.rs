@@ -178,8 +178,7 @@ impl Catalog {
     /// Returns a timeline with its ancestors.
     pub(crate) fn ancestry(&self, timeline: u32) -> History {
         let parent = |timeline: &u32| self.forks.get(timeline).map(|(parent, _)| *parent);
-        let begins =
-            |timeline| (timeline, self.forks.get(&timeline).map(|(_, lsn)| *lsn).unwrap_or_default());
+        let begins = |timeline| (timeline, self.forks.get(&timeline).map_or_default(|(_, lsn)| *lsn));
         let mut line: Vec<(u32, Lsn)> = std::iter::successors(Some(timeline), parent).map(begins).collect();
         line.reverse();
         History(line)

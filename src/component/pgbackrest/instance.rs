@@ -67,7 +67,7 @@ impl Instance {
 
     /// Returns ` --component COMPONENT` for a command line, or nothing for the Patroni cluster.
     pub(crate) fn flag(&self) -> String {
-        self.component().map(|component| format!(" --component {component}")).unwrap_or_default()
+        self.component().map_or_default(|component| format!(" --component {component}"))
     }
 
     pub(crate) fn title(&self) -> &'static str {

@@ -72,8 +72,7 @@ impl RecoveryPlan {
         let backup = complete_by(time).or_else(|| complete_by(time.checked_add(1.second()).ok()?));
         let backup = backup.ok_or_else(|| {
             let first = catalog.backups_in(&history).next().map(|first| format_time(first.usable_from, zone));
-            let earliest =
-                first.map(|time| format!("; the earliest recoverable time is {time}")).unwrap_or_default();
+            let earliest = first.map_or_default(|time| format!("; the earliest recoverable time is {time}"));
             Unresolvable::new(format!("no backup was complete at {}{earliest}", format_time(time, zone)))
         })?;
         require_wal(catalog, &history, backup, Lsn(backup.stop.0 - 1))?;

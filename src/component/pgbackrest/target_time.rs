@@ -118,7 +118,7 @@ impl TargetTime {
         let out_of_range = |error: jiff::Error| error.to_string();
         let (day, time, written) = match self {
             Self::Relative(span) => {
-                let then = now.to_zoned(zone.clone()).checked_add(span.0).map_err(out_of_range)?;
+                let then = now.to_zoned_datetime(zone.clone()).checked_add(span.0).map_err(out_of_range)?;
                 return Ok(then.timestamp());
             }
             Self::Clock { day, time, zone } => (day, time, zone),
@@ -172,5 +172,5 @@ pub(crate) fn cluster_zone(name: Option<&str>) -> Result<TimeZone, String> {
 
 /// Formats a time as one shell word that `restore` accepts.
 pub(crate) fn format_time(time: Timestamp, zone: &TimeZone) -> String {
-    time.to_zoned(zone.clone()).strftime("%Y-%m-%dT%H:%M:%S%.f%:z").to_string()
+    time.to_zoned_datetime(zone.clone()).strftime("%Y-%m-%dT%H:%M:%S%.f%:z").to_string()
 }

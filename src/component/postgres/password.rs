@@ -25,7 +25,7 @@ pub struct PostgresPassword {
 }
 
 fn password_fields(verifier: Option<&Secret>) -> Fields {
-    verifier.map(|v| fields([("password", &sha256(v.expose()))])).unwrap_or_default()
+    verifier.map_or_default(|v| fields([("password", &sha256(v.expose()))]))
 }
 
 impl ResourceKind for PostgresPassword {

@@ -112,7 +112,7 @@ impl PostgresUser {
             literal(&self.name)
         );
         let grants = wanted.iter().map(|group| format!("GRANT {} TO {user};\n", identifier(group)));
-        Some(revoke).filter(|_| !is_new).into_iter().chain(grants).collect()
+        (!is_new).then_some(revoke).into_iter().chain(grants).collect()
     }
 }
 

@@ -55,7 +55,7 @@ pub(super) fn batch_script(
 ) -> String {
     let (nonce, run) = (running.nonce.as_str(), running.run.as_str());
     let description = serde_json::to_string(running).unwrap_or_default();
-    let fence = fence.map(|token| token.to_string()).unwrap_or_default();
+    let fence = fence.map_or_default(|token| token.to_string());
     let arguments = words([&running.unit, run, nonce, &fence, proxy.unwrap_or_default(), &description]);
     let mut text = format!(
         "{RESET_ENVIRONMENT}\nrm -f -- \"$0\"\n{OPEN_STEP_LOCK}\n{BEGIN}{PRELUDE}\nhac_begin_batch {arguments}\n"

@@ -10,7 +10,7 @@ pub(crate) const REVERT_SECONDS: u64 = if cfg!(test) { 2 } else { 30 };
 /// Returns `script` preceded by a command that starts the timer which reverts the change unless it is
 /// confirmed. `unit` is the unit that the script restarts or reloads, if any.
 pub(crate) fn with_revert_timer(id: &str, unit: Option<&str>, script: &Script) -> Script {
-    let unit = unit.map(quote).unwrap_or_default();
+    let unit = unit.map_or_default(quote);
     let (revert, script) = (revert_script(), script.expose());
     Script::new(format!(
         "hac_arm {id} {REVERT_SECONDS} {unit} <<'HACLUSTER_REVERT_END'\n{revert}HACLUSTER_REVERT_END\n{script}"

@@ -39,7 +39,7 @@ pub(super) fn ids(list: &[(String, String)]) -> Vec<&str> {
 
 pub(super) fn ledger_ids(lab: &TestCluster, host: &str) -> Vec<String> {
     let ledger = Ledger::parse(lab.read(host, "state/ledger.json").as_deref());
-    ledger.map(|ledger| ledger.resources.into_keys().collect()).unwrap_or_default()
+    ledger.map_or_default(|ledger| ledger.resources.into_keys().collect())
 }
 
 #[tokio::test]

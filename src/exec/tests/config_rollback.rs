@@ -192,7 +192,7 @@ async fn settings_with_pending_restarts_are_reported() {
     let (_sender, stops) = unbounded_channel();
     assert_eq!(apply.run_until(stops).await.unwrap().changed, 1);
     assert!(lab.has_note("some members still have a pending restart"));
-    assert!(lab.run().await.unwrap().failed.is_empty());
+    assert_eq!(lab.run().await.unwrap().failed, []);
     let state = members.state();
     assert_eq!((state.max_connections, &state.config["hacluster"]), ([Some(200); 2], &Value::Null));
 }

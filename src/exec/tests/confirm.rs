@@ -58,7 +58,7 @@ fn change_and_its_notified_unit_share_a_batch() {
     let notifying = TestModel::tiny(NOTIFYING_STEPS, None);
     for cluster in [&notifying, TestModel::lab()] {
         let pairs = change_unit_pairs(cluster);
-        assert!(!pairs.is_empty());
+        assert_ne!(pairs, []);
         for seed in 1..16 {
             let sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed).run();
             for (change, unit) in &pairs {

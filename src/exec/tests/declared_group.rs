@@ -46,7 +46,7 @@ async fn members_start_together_and_the_leader_restarts_last_after_a_handover() 
     assert_eq!(cluster.run().await.unwrap().changed, 4);
     cluster.set_steps(&STEPS.replace("first", "second"), false).await;
     cluster.recorder.0.lock().unwrap().clear();
-    assert!(cluster.run().await.unwrap().failed.is_empty());
+    assert_eq!(cluster.run().await.unwrap().failed, []);
     let wait =
         |event: &Event| if let Event::Healthy { what, .. } = event { Some(what.clone()) } else { None };
     let waits: Vec<String> = cluster.recorder.0.lock().unwrap().iter().filter_map(wait).collect();

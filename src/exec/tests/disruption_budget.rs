@@ -25,14 +25,14 @@ fn failed(summary: &RunSummary) -> Vec<(&str, &str)> {
 #[tokio::test]
 async fn leader_without_a_streaming_replica_is_not_disrupted() {
     let members = FakePatroni::start();
-    assert!(failed(&run(&members, "", "serial = true").await).is_empty());
+    assert_eq!(failed(&run(&members, "", "serial = true").await), []);
     members.state().not_streaming[1] = true;
     let why = "no replica is streaming, so none can take over from the primary";
     assert_eq!(failed(&run(&members, "", "serial = true").await), [("n1/file:/hac-test-root/risky", why)]);
     // Changes that revert automatically unless they are confirmed may still proceed, and so may steps that
     // are not disruptive.
-    assert!(failed(&run(&members, "", "confirm = true").await).is_empty());
-    assert!(failed(&run(&members, "", "").await).is_empty());
+    assert_eq!(failed(&run(&members, "", "confirm = true").await), []);
+    assert_eq!(failed(&run(&members, "", "").await), []);
 }
 
 #[tokio::test]
@@ -52,7 +52,7 @@ async fn disruptive_step_waits_for_a_replica_to_resume_streaming() {
         std::thread::sleep(std::time::Duration::from_secs(2));
         later.state().not_streaming[1] = false;
     });
-    assert!(failed(&run(&members, "", "serial = true").await).is_empty());
+    assert_eq!(failed(&run(&members, "", "serial = true").await), []);
 }
 
 /// A step that is assessed during the run waits for its group to recover, because the members'
@@ -67,7 +67,7 @@ async fn late_step_waits_for_a_briefly_unhealthy_group() {
     };
     let steps = once("dozes", "dozes -X POST")
         + &once("asks", "patroni | grep -q running").replace("once =", "after = [\"dozes\"]\nonce =");
-    assert!(failed(&run(&FakePatroni::start(), &steps, "").await).is_empty());
+    assert_eq!(failed(&run(&FakePatroni::start(), &steps, "").await), []);
 }
 
 /// Once another member has become unhealthy during the run, even a change that reverts automatically is

@@ -66,7 +66,7 @@ proptest! {
         made in any::<bool>(),
     ) {
         let cluster = TestModel::lab();
-        let deferred = host.map(|host| deferred_on_host(cluster, host)).unwrap_or_default();
+        let deferred = host.map_or_default(|host| deferred_on_host(cluster, host));
         let mut tasks = all_changing_tasks(cluster);
         for (index, task) in &mut tasks {
             let resource = &cluster.resources[*index];

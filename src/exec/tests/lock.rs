@@ -40,7 +40,7 @@ impl Contender {
 
     /// Returns the next output line, without the duration in a `busy` line.
     fn line(&mut self) -> String {
-        let line = self.lines.next().map(Result::unwrap).unwrap_or_default();
+        let line = self.lines.next().map_or_default(Result::unwrap);
         match line.strip_prefix("busy ").and_then(|rest| rest.split_once(' ')) {
             Some((seconds, who)) if seconds.parse::<u64>().is_ok() => format!("busy {who}"),
             _ => line,

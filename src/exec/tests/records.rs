@@ -31,7 +31,7 @@ async fn ledger_stores_the_inventory_only_if_the_host_converged() {
     assert_eq!(["n1", "n2"].map(|host| inventory(&lab, host)), [BTreeMap::new(), stored("1")]);
     lab.set_steps(STEPS, false).await;
     for value in ["2", "3"] {
-        assert!(run(&lab, value).await.failed.is_empty());
+        assert_eq!(run(&lab, value).await.failed, []);
         assert_eq!(["n1", "n2"].map(|host| inventory(&lab, host)), [stored(value), stored(value)], "{value}");
     }
 }

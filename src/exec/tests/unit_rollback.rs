@@ -20,7 +20,7 @@ unit   = { name = "app", state = "started", on_change = "restart", health_timeou
 #[tokio::test]
 async fn change_that_breaks_a_unit_is_rolled_back_on_all_hosts() {
     let mut lab = TestCluster::new(STEPS);
-    assert!(lab.run().await.unwrap().failed.is_empty());
+    assert_eq!(lab.run().await.unwrap().failed, []);
     lab.set_steps(&STEPS.replace("good", "bad"), false).await;
     let summary = lab.run().await.unwrap();
     let failed = ids(&summary.failed);

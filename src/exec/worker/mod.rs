@@ -145,7 +145,7 @@ impl Worker<'_> {
         let outcome_name = journal::outcome_name(outcome).to_owned();
         let record = JournalRecord::StepEnded { id: id.clone(), outcome: outcome_name, time: now() };
         self.report_journal_error(lock(&self.journal).append_unsynced(&record));
-        let host = self.assessment(index).map(|a| a.host.to_string()).unwrap_or_default();
+        let host = self.assessment(index).map_or_default(|a| a.host.to_string());
         let millis = lock(&self.step_millis).get(&index).copied().unwrap_or_default();
         tracing::debug!(node = %host, outcome = %journal::outcome_name(outcome), millis, step = %id, "step ended");
         self.sink.event(Event::StepEnded { host, id, outcome: outcome.clone(), deed: action, millis });
@@ -288,7 +288,7 @@ impl Worker<'_> {
             connections: &self.connections,
             run: &self.run,
             fence: self.lock.fences.get(host).copied(),
-            known_secrets: self.planner.secrets.map(Secrets::mask).unwrap_or_default(),
+            known_secrets: self.planner.secrets.map_or_default(Secrets::mask),
             proxy: self.inventory.get("network.proxy").and_then(|text| serde_json::from_str(text).ok()),
             step_timeout: self.step_timeout,
         };

@@ -104,7 +104,7 @@ pub(crate) fn parse_facts<'a>(needs: &PeerNeeds, section: impl Fn(&str) -> Optio
         facts.peers.insert(host.clone(), fact);
     }
     if needs.lease_endpoint.is_some() {
-        facts.lease_ages = section(LEASES_SECTION).map(parse_lease_ages).unwrap_or_default();
+        facts.lease_ages = section(LEASES_SECTION).map_or_default(parse_lease_ages);
     }
     facts
 }

@@ -72,7 +72,7 @@ pub(crate) fn behind_tunnel(inventory: &Inventory) -> Vec<Problem> {
         problems.push(problem.help(Hint::set("write", "certificate", "\"dns01\"")));
     }
     let is_covered = |name: &str| {
-        let wildcard = name.split_once('.').map(|(_, domain)| format!("*.{domain}")).unwrap_or_default();
+        let wildcard = name.split_once('.').map_or_default(|(_, domain)| format!("*.{domain}"));
         ingress
             .hostnames
             .iter()

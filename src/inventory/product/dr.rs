@@ -13,7 +13,7 @@ pub(crate) const SLOT_PREFIX: &str = "hacluster_region_";
 /// Returns `dr.regions`, which is empty without `[dr]`.
 pub(crate) fn region_files(tables: &Tables) -> Vec<&str> {
     let table = tables.enabled_tables("dr").pop().filter(|_| tables.has_built_in("dr"));
-    table.map(|table| table.texts("regions")).unwrap_or_default()
+    table.map_or_default(|table| table.texts("regions"))
 }
 
 /// Returns whether `file` names a TOML file in the inventory's own directory.

@@ -249,7 +249,7 @@ impl<T: Value> Value for Vec<T> {
             // If the user wrote `[table]` instead of `[[table]]`, read the table as the list's only item, so
             // that its keys are still checked.
             let table = T::EXPECTS == "a table" && matches!(value.get_ref(), DeValue::Table(_));
-            let item = Some(format!("{path}[0]")).filter(|_| table && !reader.is_full())?;
+            let item = (table && !reader.is_full()).then(|| format!("{path}[0]"))?;
             reader.record_span(&item, value.span());
             return T::read(value, &item, reader).map(|item| vec![item]);
         };

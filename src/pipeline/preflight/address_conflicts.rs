@@ -186,8 +186,7 @@ fn format_hosts<'h>(hosts: impl Iterator<Item = &'h str>) -> String {
 /// none.
 fn location_suffix(inventory: &Inventory, path: &str) -> String {
     let span = inventory.location_of(path);
-    span.map(|location| format!(" ({})", crate::report::problems::format_location(&location)))
-        .unwrap_or_default()
+    span.map_or_default(|location| format!(" ({})", crate::report::problems::format_location(&location)))
 }
 
 #[cfg(test)]
@@ -245,7 +244,7 @@ mod tests {
         VIP 192.168.15.200 is already in use by MAC 52:54:00:12:34:56 (seen from node1, node2): remove it from that machine (find it with `ip neigh` or on the switch), or set `database` in [vip] to a free address (cluster.toml:37)
         VRRP router ID 200 is already in use by 192.168.15.7, MAC b (seen from node1): groups that share an ID accept each other's advertisements; change `virtual_router_id` in [vip] to get another ID (1 to 255) (cluster.toml:37)
         ");
-        assert!(found.remarks.is_empty());
+        assert_eq!(found.remarks, [""; 0]);
     }
 
     #[test]

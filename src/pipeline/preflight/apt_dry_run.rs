@@ -33,7 +33,7 @@ pub(crate) fn install_blockers(host: &str, packages: &[&str], facts: &Facts) -> 
     let held = output.lines().filter_map(|line| line.strip_prefix("held "));
     let held: Vec<&str> =
         held.filter(|name| changed.contains(*name) || unmet_names.contains(*name)).collect();
-    let first_unmet = unmet.first().map(|line| line.trim()).unwrap_or_default();
+    let first_unmet = unmet.first().map_or_default(|line| line.trim());
     if !held.is_empty() {
         let held = held.join(" ");
         let why = if first_unmet.is_empty() { String::new() } else { format!(" ({first_unmet})") };

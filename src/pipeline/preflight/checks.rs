@@ -137,8 +137,7 @@ fn local_clock_skew(host: &str, identity: &HostIdentity, now: u64) -> Option<Str
 /// Reports two hosts whose clocks are too far apart, even though each is close enough to the local
 /// clock.
 fn clock_skew_between_hosts(observed: &ObservedState, changed: &ChangedHosts<'_>) -> Option<String> {
-    let time =
-        |host: &&'_ str| observed.facts.get(*host).map(|facts| facts.identity.time).unwrap_or_default();
+    let time = |host: &&'_ str| observed.facts.get(*host).map_or_default(|facts| facts.identity.time);
     let is_near_local_clock =
         |time: u64| time > 0 && time.abs_diff(observed.view.now) <= MAX_CLOCK_SKEW_SECONDS;
     let hosts = || changed.keys().filter(|host| is_near_local_clock(time(host)));

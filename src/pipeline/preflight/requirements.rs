@@ -79,8 +79,7 @@ pub(crate) fn major_version_mismatch<'a>(
     let location = workspace
         .inventory
         .location_of("postgres.version")
-        .map(|location| format_location(&location))
-        .unwrap_or_default();
+        .map_or_default(|location| format_location(&location));
     Some(format!(
         "the data is from PostgreSQL {data_version}, but the inventory has version = {wanted} ({location}); run `{HACLUSTER} upgrade` to upgrade it"
     ))
@@ -170,8 +169,7 @@ pub(crate) fn missing_interfaces<'a>(
         );
         let keys = [format!("{}.interface", host.path), "network.interface".to_owned()];
         let location = keys.iter().find_map(|path| cluster.inventory.written(path));
-        let location =
-            location.map(|location| format!(" ({})", format_location(&location))).unwrap_or_default();
+        let location = location.map_or_default(|location| format!(" ({})", format_location(&location)));
         Some(format!("{}: network interface {configured} does not exist{location}; {fix}", host.name))
     };
     cluster

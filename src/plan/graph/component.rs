@@ -55,7 +55,7 @@ impl ComponentSummary {
 /// Returns the dependencies of `name` that none of its other dependencies implies (the transitive
 /// reduction).
 fn direct_dependencies(name: &str, needs: &BTreeMap<&str, Vec<&str>>) -> Vec<String> {
-    let all = needs.get(name).map(Vec::as_slice).unwrap_or_default();
+    let all = needs.get(name).map_or_default(Vec::as_slice);
     let transitive_needs = |other: &&str| {
         let mut below = BTreeSet::new();
         let mut open = needs.get(other).cloned().unwrap_or_default();

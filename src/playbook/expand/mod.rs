@@ -259,7 +259,7 @@ pub fn expand(
     renderer: &Renderer,
 ) -> Result<Vec<Resource>, Problems> {
     let mut work = expansion::Expansion::new(context, renderer);
-    let hosts = context["hosts"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let hosts = context["hosts"].as_array().map_or_default(Vec::as_slice);
     let stores = stores::collect(&work, playbooks, context)?;
     work.extend_computed(stores::variables(&stores));
     let declared = monitoring::Declared::collect(&work, playbooks, hosts)?;

@@ -106,7 +106,7 @@ impl Group for DeclaredGroup {
         hosts.extend(view.services.declared.get(self.0).into_iter().flat_map(BTreeMap::keys));
         let summary = |host: &String| (host.clone(), self.health(host, view), String::new());
         let members: Vec<_> = hosts.into_iter().map(summary).collect();
-        let leader = self.leader(view).map(|leader| format!(", leader {leader}")).unwrap_or_default();
+        let leader = self.leader(view).map_or_default(|leader| format!(", leader {leader}"));
         format!("{} members healthy{leader}", summarize_members(&members))
     }
 

@@ -26,7 +26,7 @@ impl Config {
         let mut config = Self::default();
         config.collect("", &tree);
         // A file that consists of a single scalar or a list has no named settings to compare.
-        Some(config).filter(|_| tree.is_map())
+        tree.is_map().then_some(config)
     }
 
     /// Parses `name = value` lines, with or without `[sections]`.

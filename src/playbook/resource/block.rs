@@ -58,7 +58,7 @@ impl ResourceKind for Block {
 
     fn desired_state(&self) -> Option<Fields> {
         let digest = self.text.as_ref().map(|text| sha256(text.expose()));
-        Some(digest.map(|digest| fields([("content", &digest)])).unwrap_or_default())
+        Some(digest.map_or_default(|digest| fields([("content", &digest)])))
     }
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {

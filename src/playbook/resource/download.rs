@@ -274,7 +274,7 @@ impl ResourceKind for Download {
     fn apply_script(&self, change: &Change) -> Script {
         let (path, package) = (words([&*self.path]), self.package.as_deref().map(|name| words([name])));
         if matches!(change, Change::Remove) {
-            let remove = package.map(|name| format!("hac_remove_deb {name}\n")).unwrap_or_default();
+            let remove = package.map_or_default(|name| format!("hac_remove_deb {name}\n"));
             let forget = if self.has_record() { format!("\nhac_record {path}") } else { String::new() };
             return Script::new(format!("{remove}hac_drop {path}{forget}"));
         }

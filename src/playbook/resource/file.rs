@@ -227,7 +227,7 @@ impl ResourceKind for File {
         }
         let text = self.text.as_ref().map_or("", Secret::expose);
         let arguments = words([&*self.path, &self.mode, &self.owner, &self.group]);
-        let validate = self.validate.as_deref().map(quote).unwrap_or_default();
+        let validate = self.validate.as_deref().map_or_default(quote);
         let put = if self.changes_only_comments { "hac_put_comments" } else { "hac_put" };
         let decode = if self.base64 { "base64 -d | " } else { "" };
         Script::new(format!("printf %s {} | {decode}{put} {arguments} {validate}", quote(text)))

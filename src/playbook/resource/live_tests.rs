@@ -13,7 +13,7 @@ fn each_output_format_is_parsed() {
         read(LiveQueryFormat::Json, r#"{"a":{"b":1,"c":[true]},"d":"e"}"#),
         ["a.b 1", "a.c.0 true", "d e"]
     );
-    assert!(read(LiveQueryFormat::Json, "no json").is_empty());
+    assert_eq!(read(LiveQueryFormat::Json, "no json"), [""; 0]);
 }
 
 #[test]

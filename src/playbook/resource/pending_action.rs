@@ -62,7 +62,7 @@ impl ServiceAction {
     }
 
     pub(crate) fn to_field(self, reason: Option<RestartReason<'_>>) -> String {
-        let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+        let reason = reason.map_or_default(|reason| format!(": {reason}"));
         format!("{PENDING}{}{reason}", self.name())
     }
 }

@@ -60,7 +60,7 @@ fn apply_to_dirty_hosts(stage: &mut Stage) -> Result<String> {
 
     stage.allow_outage("node3");
     stage.lab.control(&["reset", "node3"])?;
-    run_quirk_scripts(stage, &quirks, |oddity| Some(&*oddity.make).filter(|_| oddity.host == "node3"))?;
+    run_quirk_scripts(stage, &quirks, |oddity| (oddity.host == "node3").then_some(&*oddity.make))?;
     let replaced = stage.expect(0, &APPLY)?;
     wait_until_healthy(stage)?;
     stage.expect_converged()?;

@@ -66,7 +66,7 @@ fn run_builtin_drills(stage: &mut Stage, names: &[&str]) -> Result<String> {
         let last = output.stdout.lines().last().unwrap_or_default();
         let summary: Value = serde_json::from_str(last).map_err(|error| format!("{error}: {last}"))?;
         ensure!(summary["passed"] == true && summary["acknowledged"].as_u64() > Some(50), "{last}");
-        let proof = summary["check"].as_str().map(|proof| format!(" ({proof})")).unwrap_or_default();
+        let proof = summary["check"].as_str().map_or_default(|proof| format!(" ({proof})"));
         results.push(format!("{name} {} s{proof}", summary["downtime_seconds"]));
     }
     let cluster = stage.cluster()?;

@@ -109,7 +109,7 @@ ensure_program() {
     exec {one}>"$IMAGES/program.lock"
     flock "$one"
     if [[ ! -e $path ]]; then
-        command -v go >/dev/null || die "cannot build $1: go is not in PATH; install Go 1.26 or later and run the drill again"
+        command -v go >/dev/null || die "cannot build $1: go is not in PATH; install Go 1.27 or later and run the drill again"
         note "building $1 ..."
         rm -rf --one-file-system "$work" "$IMAGES/program-$1"-*
         mkdir "$work"

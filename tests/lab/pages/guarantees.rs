@@ -94,7 +94,7 @@ fn render_row(promise: &Promise, record: Option<&DrillRecord>) -> Result<String>
             parts.join("; ")
         }
     };
-    let origin = record.map(|record| format!("{}, {}", record.day(), record.commit)).unwrap_or_default();
+    let origin = record.map_or_default(|record| format!("{}, {}", record.day(), record.commit));
     Ok(format!("| {scenario} | {guarantee} | `{drill}` | {result} | {origin} |\n"))
 }
 

@@ -163,7 +163,7 @@ impl<'w> Survey<'w> {
             self.locations.iter().filter(|location| location.pattern.trim() == placeholder(CA_SECRET_NAME));
         for location in bundles {
             let content = location.content(observed).and_then(Fact::present);
-            let own = content.map(|text| split_bundle(text)).unwrap_or_default();
+            let own = content.map_or_default(|text| split_bundle(text));
             if own.is_empty() {
                 continue;
             }

@@ -93,7 +93,7 @@ impl CertificateExpiry {
 
     fn new(ends: u64, now: u64, renew: Option<&'static str>) -> Self {
         let date = i64::try_from(ends).ok().and_then(|seconds| Timestamp::from_second(seconds).ok());
-        let ends_on = date.map(|date| date.strftime("%Y-%m-%d").to_string()).unwrap_or_default();
+        let ends_on = date.map_or_default(|date| date.strftime("%Y-%m-%d").to_string());
         Self { ends: ends_on, days_left: ends.saturating_sub(now) / DAY, expired: ends <= now, renew }
     }
 

@@ -52,7 +52,7 @@ impl<'a> K3sCertificate<'a> {
             "run `systemctl restart k3s-agent` there"
         };
         let time = i64::try_from(not_after).ok().and_then(|seconds| Timestamp::from_second(seconds).ok());
-        let expires = time.map(|time| time.strftime("%Y-%m-%d").to_string()).unwrap_or_default();
+        let expires = time.map_or_default(|time| time.strftime("%Y-%m-%d").to_string());
         let days_left = not_after.saturating_sub(now) / DAY;
         Self { host: &host.name, path, expires, days_left, expired: not_after <= now, renewal }
     }

@@ -170,10 +170,7 @@ impl<'a> Request<'a> {
             (Target::Name(name), _) => (quote(name), format!("restore point {name:?} ({at})")),
             _ => ("latest".to_owned(), format!("the end of the WAL archive ({at})")),
         };
-        (
-            argument + &self.timeline.map(|timeline| format!(" --timeline {timeline}")).unwrap_or_default(),
-            description,
-        )
+        (argument + &self.timeline.map_or_default(|timeline| format!(" --timeline {timeline}")), description)
     }
 }
 

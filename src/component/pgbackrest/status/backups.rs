@@ -126,7 +126,7 @@ impl Backups {
     }
 
     pub(crate) fn text(&self, zone: &TimeZone) -> String {
-        let mut text = self.of.as_ref().map(|of| format!("\n{of}\n")).unwrap_or_default();
+        let mut text = self.of.as_ref().map_or_default(|of| format!("\n{of}\n"));
         text.extend(self.running.map(|percent| format!("A backup is running: {percent} %.\n")));
         if self.rows.is_empty() && self.unusable.is_empty() {
             return text + "There is no backup yet.\n";
@@ -157,7 +157,7 @@ impl Backups {
             text += "\nRestores do not use these backups:\n";
             text += &format_table(&header, &self.unusable.iter().map(row).collect::<Vec<_>>());
         }
-        text + &self.ranges.as_ref().map(|ranges| self.ranges_text(ranges, zone)).unwrap_or_default()
+        text + &self.ranges.as_ref().map_or_default(|ranges| self.ranges_text(ranges, zone))
     }
 
     fn ranges_text(&self, ranges: &[Range], zone: &TimeZone) -> String {
@@ -180,7 +180,7 @@ impl Backups {
         };
         let table =
             format_table(&["TIMELINE", "FROM", "TO", "STATE"], &ranges.iter().map(row).collect::<Vec<_>>());
-        let of = self.of.as_ref().map(|of| format!(" --component {of}")).unwrap_or_default();
+        let of = self.of.as_ref().map_or_default(|of| format!(" --component {of}"));
         format!("\n{table}\n`{HACLUSTER} restore TIME{of}` recovers to any time in these ranges.\n")
     }
 }

@@ -42,7 +42,7 @@ pub(crate) fn wal_size(inventory: &Inventory) -> Vec<Problem> {
     };
     let problem = |name: &str| {
         let path = format!("postgres.parameters.{name}");
-        let value = inventory.postgres.parameters.get(name).map(Scalar::to_string).unwrap_or_default();
+        let value = inventory.postgres.parameters.get(name).map_or_default(Scalar::to_string);
         let message =
             format!("`{path}` is {value}; PostgreSQL requires at least {minimum}MB (two WAL segments)");
         inventory

@@ -195,7 +195,7 @@ impl PostgresRuntimeConfig {
             have.insert(rule_field(rule), RULE_IN_EFFECT.to_owned());
         }
         for rule in actual.access.iter().filter(|a| a.error.is_some() || !wanted.contains(&a.rule)) {
-            let error_suffix = rule.error.as_ref().map(|error| format!(", {error}")).unwrap_or_default();
+            let error_suffix = rule.error.as_ref().map_or_default(|error| format!(", {error}"));
             have.insert(rule_field(&rule.rule), format!("{}:{}{error_suffix}", rule.file, rule.line));
         }
         let mut seen = BTreeSet::new();
@@ -221,7 +221,7 @@ fn is_effective_line(line: &SettingLine) -> bool {
 }
 
 fn describe_line(line: &SettingLine) -> String {
-    let error_suffix = line.error.as_ref().map(|error| format!(", {error}")).unwrap_or_default();
+    let error_suffix = line.error.as_ref().map_or_default(|error| format!(", {error}"));
     format!("{} ({}:{}{error_suffix})", line.value.as_deref().unwrap_or("no value"), line.file, line.line)
 }
 

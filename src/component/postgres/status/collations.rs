@@ -89,7 +89,7 @@ mod tests {
         let result = &SqlResult { rows: vec![row], error: None };
         let mut section = StatusSection::default();
         add_results([("node1", &SqlResult::default()), ("node2", result), ("node3", result)], &mut section);
-        assert!(section.lines.is_empty());
+        assert_eq!(section.lines, []);
         insta::assert_snapshot!(section.findings.problems.join("\n"), @"indexes on text in shop may be corrupt, because the collation version is 2.41 on node2, node3 instead of 2.36: run one operating system release on all members, and then REINDEX DATABASE and `ALTER DATABASE shop REFRESH COLLATION VERSION` in that database");
     }
 
@@ -98,7 +98,7 @@ mod tests {
         let error = SqlError::Failed("database locale is incompatible with operating system".to_owned());
         let mut section = StatusSection::default();
         add_results([("node2", &SqlResult { rows: Vec::new(), error: Some(error) })], &mut section);
-        assert!(section.findings.problems.is_empty());
+        assert_eq!(section.findings.problems, [""; 0]);
         insta::assert_snapshot!(section.lines[0].1, @"the versions on node2 are unknown for some databases: database locale is incompatible with operating system");
     }
 }

@@ -157,7 +157,7 @@ impl<'a> SystemCompatibility<'a> {
         let mut missing: BTreeMap<&str, (&PatroniFeature, BTreeSet<String>, Vec<&str>)> = BTreeMap::new();
         for (host, facts) in self.hosts_with_role("patroni") {
             let version = patroni_version(facts, self.packages());
-            let version_text = version.map(|(major, minor)| format!("{major}.{minor}")).unwrap_or_default();
+            let version_text = version.map_or_default(|(major, minor)| format!("{major}.{minor}"));
             for feature in missing_features(version).filter(|feature| (feature.is_relevant)(self.hosts)) {
                 let (_, versions, hosts) =
                     missing.entry(feature.name).or_insert_with(|| (feature, BTreeSet::new(), Vec::new()));

@@ -99,6 +99,6 @@ impl Budget {
 
 /// Keeps only the highest `bits` binary digits, so that small changes of `value` rarely change the result.
 pub(super) fn round_down(value: u64, bits: u32) -> u64 {
-    let dropped = (u64::BITS - value.leading_zeros()).saturating_sub(bits);
+    let dropped = value.bit_width().saturating_sub(bits);
     value >> dropped << dropped
 }

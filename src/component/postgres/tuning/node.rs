@@ -26,7 +26,7 @@ impl<'h> TunedNode<'h> {
 
     /// Returns the parameters of `server` that are specific to this node.
     pub(crate) fn parameters(&self, server: &ServerSizing) -> Parameters {
-        let mut parameters = self.formulas(server).map(|formulas| formulas.parameters()).unwrap_or_default();
+        let mut parameters = self.formulas(server).map_or_default(|formulas| formulas.parameters());
         if server.table == "postgres" {
             parameters.extend(self.formulas(server).and_then(|formulas| formulas.slot_retention()));
         }

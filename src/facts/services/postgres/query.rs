@@ -19,8 +19,7 @@ pub(crate) fn probe_task(needs: &PostgresNeeds, queries: &str) -> Task {
 
 /// A standby reports only its role and its effective configuration, but also runs `queries`.
 fn session(needs: &PostgresNeeds, queries: &str) -> String {
-    let config_query =
-        needs.runtime_config.as_ref().map(runtime_config::runtime_config_query).unwrap_or_default();
+    let config_query = needs.runtime_config.as_ref().map_or_default(runtime_config::runtime_config_query);
     let mut text = format!(
         "SELECT pg_is_in_recovery() AS hac_follows \\gset\n\\if :hac_follows\n\
          \\echo '{{\"server\": \"follows\"}}'\n{config_query}\\else\n\

@@ -229,7 +229,7 @@ impl Rule {
             _ => (Some("reject"), warning(UNSUPPORTED)),
         };
         let address = if is_local { String::new() } else { format!("address = \"{network}\"\n") };
-        let method = method.map(|method| format!("method = \"{method}\"\n")).unwrap_or_default();
+        let method = method.map_or_default(|method| format!("method = \"{method}\"\n"));
         let (database, user) = (quoted(database), quoted(user));
         let table = format!(
             "\n[[postgres.hba]]\ntype = \"{kind}\"\ndatabase = {database}\nuser = {user}\n{address}{method}"

@@ -206,7 +206,7 @@ impl PostgresHba {
     /// Formats the rule as a line of `pg_hba.conf`.
     pub fn line(&self) -> String {
         let Self { r#type, database, user, address, method, instance: _ } = self;
-        let address = address.map(|address| format!("{address} ")).unwrap_or_default();
+        let address = address.map_or_default(|address| format!("{address} "));
         let database = token(database);
         let user = user.strip_prefix('+').map_or_else(|| token(user), |role| format!("+{}", token(role)));
         format!("{type} {database} {user} {address}{method}")

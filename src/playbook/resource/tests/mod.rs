@@ -77,7 +77,7 @@ fn user_depends_on_its_groups_and_group_has_no_prerequisites() {
     let after = |spec: Value| kind(spec).manage().implicit_prerequisites();
     let user = after(json!({ "user": { "name": "app", "groups": ["a"] } }));
     assert_eq!(user, [("group:a".to_owned(), "the group must exist first")]);
-    assert!(after(json!({ "group": { "name": "app" } })).is_empty());
+    assert_eq!(after(json!({ "group": { "name": "app" } })), []);
 }
 
 #[test]

@@ -9,7 +9,7 @@ download_drivers() {
     mkdir -p drivers
     npm install --silent --prefix drivers pg@8.23.1
     /usr/bin/python3 -m venv drivers/python
-    drivers/python/bin/pip install --quiet asyncpg==0.30.0
+    drivers/python/bin/pip install --quiet asyncpg==0.32.0
     javac -d drivers "$HERE/drivers/Query.java"
     cp "$(lab program pgx)" drivers/pgx
 }

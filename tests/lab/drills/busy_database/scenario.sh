@@ -13,14 +13,12 @@ sql() { psql -wXAtq -v ON_ERROR_STOP=1 "${@/#/--command=}"; }
 log_in() { PGPASSWORD=$(hacluster output postgres.app.password) && export PGPASSWORD; }
 primary() { hacluster --json status | jq -er 'select(.type == "status").patroni_leader.name'; }
 
+# Needs Java 25 and Maven 3.10.
 download() {
-    # shellcheck source=tests/prepare.sh
-    . "$here/../../../prepare.sh"
-    command -v mvn >/dev/null || install_packages maven default-jdk-headless
     mvn --quiet --file "$here/flyway/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$PWD/flyway"
-    javac -cp 'flyway/*' -d flyway "$here/flyway/Migrate.java"
-    /usr/bin/python3 -m venv django
-    django/bin/pip install --quiet Django==5.2.7 'psycopg[binary]==3.2.10'
+    javac --release 25 -cp 'flyway/*' -d flyway "$here/flyway/Migrate.java"
+    "$("$here/../../../python")" -m venv django
+    django/bin/pip install --quiet Django==6.1.4 'psycopg[binary]==3.3.11'
 }
 
 # Enabling backups restarts PostgreSQL. The first replica would be the successor, but it has the repository.

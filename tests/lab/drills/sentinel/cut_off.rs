@@ -33,7 +33,7 @@ struct AcknowledgedWrite {
 fn parse_writes(output: &str) -> Result<Vec<AcknowledgedWrite>> {
     let lines: Vec<&str> = output.lines().filter(|line| !line.is_empty()).collect();
     let mut writes = Vec::new();
-    for (number, record) in lines.chunks_exact(4).enumerate().filter(|(_, four)| four[0] == "OK") {
+    for (number, record) in lines.as_chunks::<4>().0.iter().enumerate().filter(|(_, four)| four[0] == "OK") {
         let field = |index: usize| record[index].parse::<u64>().map_err(|_| format!("no time: {record:?}"));
         let time_ms = field(1)? * 1000 + field(2)? / 1000;
         writes.push(AcknowledgedWrite {
