@@ -80,8 +80,8 @@ impl ResourceKind for EtcdPassword {
         self.user.clone()
     }
 
-    fn is_required_by_other_playbooks(&self) -> bool {
-        false
+    fn is_rotation_step(&self) -> bool {
+        true
     }
 
     fn paths(&self) -> Vec<&str> {

@@ -33,8 +33,8 @@ impl ResourceKind for PostgresPassword {
         self.name.clone()
     }
 
-    fn is_required_by_other_playbooks(&self) -> bool {
-        false
+    fn is_rotation_step(&self) -> bool {
+        true
     }
 
     fn add_needs(&self, needs: &mut Needs) {

@@ -174,10 +174,19 @@ impl<'a> GraphBuilder<'a> {
             self.playbook_edges.remove(&*needed.name).unwrap_or_else(|| self.completion_edges(needed));
         for (from, edge) in &edges {
             let other = self.dag[*from].resource_index().map(|other| &self.resources[other]);
-            let is_independent = other.is_some_and(|other| other.is_independent_of(&self.resources[index]));
+            let is_independent =
+                other.is_some_and(|other| self.can_do_without(&self.resources[index], other));
             self.add_edge(*from, self.nodes[index], edge.why, edge.is_soft || is_independent);
         }
         self.playbook_edges.insert(&needed.name, edges);
+    }
+
+    /// Returns whether `resource` may be applied although `other`, of a playbook that it needs, is not.
+    fn can_do_without(&self, resource: &Resource, other: &Resource) -> bool {
+        let rotates = |one: &Resource| one.kind.manage().is_rotation_step();
+        let takes_part =
+            || self.resources.iter().any(|one| one.playbook == resource.playbook && rotates(one));
+        other.is_independent_of(resource) || (rotates(other) && !takes_part())
     }
 
     /// Returns the nodes that mark a playbook as complete across the cluster: its group's gate, its
@@ -194,8 +203,7 @@ impl<'a> GraphBuilder<'a> {
         let mut hosts = BTreeSet::new();
         for (index, other) in self.desired_resources().filter(|(_, other)| other.playbook == needed.name) {
             if other.once.is_some() {
-                let is_soft = !other.kind.manage().is_required_by_other_playbooks();
-                edges.push((self.nodes[index], Edge { why: "playbook dependency", is_soft }));
+                edges.push((self.nodes[index], Edge { why: "playbook dependency", is_soft: false }));
             } else if needed.barrier {
                 // The edge is soft (it does not require success), so that an unreachable host does not block
                 // the other hosts.

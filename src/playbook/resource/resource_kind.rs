@@ -118,9 +118,9 @@ pub trait ResourceKind: Removable {
         true
     }
 
-    /// Returns whether the playbooks that need this resource's playbook stop if this run-once resource is not applied.
-    fn is_required_by_other_playbooks(&self) -> bool {
-        true
+    /// Returns whether this run-once resource is part of a rotation. Only playbooks with such a step depend on its success.
+    fn is_rotation_step(&self) -> bool {
+        false
     }
 
     /// Returns the reason for a change that neither an edit on the host nor one of the inventory has caused.
