@@ -138,6 +138,10 @@ fn dumps_and_restores(stage: &Stage) -> Result {
         stage.lab.sh(host, &format!("cd /; {dump} && grep -v 'restrict ' /tmp/dump | md5sum"))
     };
     sql(stage, SOURCE, "shop", "set role app; select lo_from_bytea(4242, 'large')")?;
+    // The refresh of the copy's materialized view must not add a row.
+    let audit = "create function audit() returns event_trigger language plpgsql as 'begin insert into public.cache values (2); end';
+        create event trigger audit on ddl_command_end execute function audit()";
+    sql(stage, SOURCE, "shop", audit)?;
     let (original, primary) = (digest(SOURCE, "shop")?, primary(stage)?);
     let dump = ["dump", URL, "--into", "Shop \"2\"", "--auto-approve"];
     import(stage, &dump, 0, "large objects")?;
@@ -149,7 +153,7 @@ fn dumps_and_restores(stage: &Stage) -> Result {
         datconnlimit, shobj_description(oid, 'pg_database')
         from pg_database where datname = current_database()";
     expect_sql(stage, &primary, copy, properties, &sql(stage, SOURCE, "shop", properties)?)?;
-    sql(stage, SOURCE, "shop", "select lo_unlink(4242)").map(drop)
+    sql(stage, SOURCE, "shop", "drop function audit cascade; select lo_unlink(4242)").map(drop)
 }
 
 fn refuses_unsafe_cutovers(stage: &mut Stage) -> Result {
