@@ -101,6 +101,7 @@ fn the_certificate_is_verified_by_ca_or_fingerprint() {
         // certificate.
         for (key, value, message) in [
             ("ca", path("other.crt"), "cannot verify the certificate"),
+            ("# neither", String::new(), "cannot verify the certificate"),
             ("ca", path("missing.crt"), "cannot read"),
             ("fingerprint", other.clone(), "has the fingerprint"),
         ] {
