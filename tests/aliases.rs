@@ -61,7 +61,6 @@ fn old_names_work_until_fmt_replaces_them() {
     playbooks/shop.toml:27:12: warning[HAC-W125]: the value "how it is set" of `step.after` is deprecated; use "config"
     templates/shop.j2:1:15: warning[HAC-W126]: `shop.procs` is deprecated; use `shop.workers`
     hint: `hacluster fmt --upgrade` updates the files without changing their meaning
-    hint: PostgreSQL is not sized for the nodes' hardware; in [postgres], set tuning = "oltp" (causes a rolling restart) or tuning = "off"
     "#);
 
     assert_eq!(project.run(&["fmt", "--upgrade"]).code, 0);
@@ -75,7 +74,7 @@ fn old_names_work_until_fmt_replaces_them() {
     );
     assert_eq!(
         (rendered().as_str(), project.run(&["validate"]).err.as_str()),
-        ("shop.procs=8 normal 3\n", crate::cli::TUNING_HINT)
+        ("shop.procs=8 normal 3\n", "")
     );
 }
 

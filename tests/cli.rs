@@ -41,10 +41,6 @@ version = 17
 port = 5434
 "#;
 
-/// What `validate` prints to standard error for an inventory without `postgres.tuning`.
-pub(crate) const TUNING_HINT: &str = "hint: PostgreSQL is not sized for the nodes' hardware; in [postgres], \
-    set tuning = \"oltp\" (causes a rolling restart) or tuning = \"off\"\n";
-
 /// A temporary directory with a `cluster.toml`, in which the binary runs with an empty environment.
 pub(crate) struct TestProject(TempDir);
 
@@ -88,7 +84,7 @@ pub(crate) fn decode_output(output: Output) -> CliOutput {
 fn validate_accepts_a_valid_inventory() {
     let project = TestProject::new(VALID_INVENTORY);
     let output = project.run(&["validate"]);
-    assert_eq!((output.code, output.err.as_str()), (0, TUNING_HINT));
+    assert_eq!((output.code, output.err.as_str()), (0, ""));
     let out = mask_resource_count(&output.out);
     insta::assert_snapshot!(out, @"cold: valid. 3 nodes, N resources, votes 1,1,1 (quorum 2): can lose any 1 node.");
     assert!(!project.path().join("secrets.toml").exists());

@@ -94,7 +94,7 @@ fn errors_name_the_file_and_line_that_sets_the_value() {
         · ───────
         ╰────
       help: the playbooks install these packages: ca-certificates, chrony, curl, etcd-client,
-            etcd-server, iproute2, keepalived, logrotate, openssl, patroni, postgresql-17,
+            etcd-server, iproute2, keepalived, logrotate, nftables, openssl, patroni, postgresql-17,
             postgresql-17-timescaledb, postgresql-client-17, procps, python3, python3-etcd,
             python3-psutil, python3-psycopg2, python3-yaml, tzdata-legacy
 

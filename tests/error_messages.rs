@@ -27,8 +27,7 @@ fn generate_ssh_key(project: &TestProject) {
 
 #[test]
 fn local_problems_are_not_blamed_on_hosts() {
-    let project =
-        TestProject::new(&VALID_INVENTORY.replace("version = 17\n\n", "version = 17\ntuning = \"off\"\n"));
+    let project = TestProject::new(VALID_INVENTORY);
     for command in ["status", "plan", "drift-check", "apply"] {
         let output = run_offline(&project, &[command]);
         assert!(

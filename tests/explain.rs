@@ -13,11 +13,15 @@ fn explain_faults_reports_the_tolerated_host_losses() {
     HOSTS LOST   VOTES LEFT  IMPACT
     any 1 node   2 of 3      tolerated: writes continue
     any 2 nodes  1 of 3      no writes and no VIP; reads only at a replica's own address
-    Losing the primary stops writes for 25 to 35 s, or up to 41 s if the etcd leader
-    fails with it (Patroni ttl 30, loop_wait 5). Losing a replica does not stop writes.
+    Losing the primary's power or network stops writes for about 5 s, and at most 11 s (fast failover).
+    A primary that hangs is replaced within 16 s.
+    If its lock has to expire, the fault stops writes for 25 to 35 s, or up to 41 s if the etcd leader
+    fails with it (Patroni ttl 30, loop_wait 5). Losing one standby does not delay commits.
+    Without any standby, strict mode blocks commits.
 
-    SERVICE      RUNS ON  IF ONE HOST IS LOST
-    timescaledb  node1    unavailable until the node returns
+    SERVICE      RUNS ON              IF ONE HOST IS LOST
+    recorder     node1, node2, node3  the other instances keep serving
+    timescaledb  node1                unavailable until the node returns
 
     Quorum is always a simple majority of the votes. Successive failures add up,
     because a failed member still counts as a voter until it is removed.
@@ -134,7 +138,8 @@ fn explain_dns_prints_the_records_for_an_external_resolver() {
 #[test]
 fn synchronous_replication_limits_the_survivable_losses() {
     let nas = format!("{NAS}failover_priority = 0\n");
-    let synchronous = VALID_INVENTORY.replace("[postgres]\n", "[postgres]\nsynchronous = true\n");
+    let synchronous = VALID_INVENTORY
+        .replace("[postgres]\n", "[postgres]\nsynchronous_mode = \"priority\"\nsynchronous_node_count = 1\n");
     let project = TestProject::new(&format!("{synchronous}{nas}"));
     let restricted = "writes continue unless the primary and its synchronous standbys are lost";
     assert_eq!(outcome_without(&project, "node1", "PostgreSQL"), "tolerated: writes continue");

@@ -64,12 +64,14 @@ fn explain_faults_has_a_row_for_each_domain() {
     insta::assert_snapshot!(table, @"
     DOMAIN LOST  NODES         COMPONENT    IMPACT
     site a       node1, node2  PostgreSQL   no writes and no VIP; reads only at a replica's own address
+                               recorder     runs on node3
                                timescaledb  unavailable until node1 returns
     site b       node3         PostgreSQL   tolerated: writes continue
+                               recorder     runs on node1, node2
     ");
     assert!(std::fs::read_to_string(project.path().join("faults.html")).unwrap().contains("<td>site b</td>"));
     let json = project.run(&["--json", "explain", "faults"]).out;
-    insta::assert_snapshot!(json.lines().rfind(|line| line.contains("domain_loss")).unwrap(), @r#"{"hosts":["node3"],"impacts":[{"component":"PostgreSQL","outcome":"tolerated: writes continue"}],"kind":"site","name":"b","type":"domain_loss"}"#);
+    insta::assert_snapshot!(json.lines().rfind(|line| line.contains("domain_loss")).unwrap(), @r#"{"hosts":["node3"],"impacts":[{"component":"PostgreSQL","outcome":"tolerated: writes continue"},{"component":"recorder","outcome":"runs on node1, node2"}],"kind":"site","name":"b","type":"domain_loss"}"#);
     let without = |names: &str| project.run(&["explain", "faults", "--without", names]);
     assert_eq!(without("site=a,node1").out, without("node1,node2").out);
     insta::assert_snapshot!(without("site=c").err, @r#"

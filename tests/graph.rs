@@ -43,9 +43,12 @@ fn component_graph_renders_in_every_format() {
         "patroni databases",
         "patroni keepalived",
         "node-checker keepalived",
+        "postgres recorder",
         "postgres timescaledb",
         "patroni commit-check",
         "member-recovery commit-check",
+        "patroni fast-failover",
+        "member-recovery fast-failover",
         "base leader-placement",
         "pki leader-placement",
         "base node-checker",
@@ -57,7 +60,7 @@ fn component_graph_renders_in_every_format() {
     let mermaid = render("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 nodes, "), "{mermaid}");
     let svg = render("svg");
-    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (13, 18), "{svg}");
+    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (15, 21), "{svg}");
 }
 
 #[test]
@@ -66,15 +69,15 @@ fn topology_shows_sites_roles_vips_and_replication() {
     let render = |format: &str| project.run(&["graph", "--topology", "--format", format]).out;
     insta::assert_snapshot!(render("mermaid"), @r#"
     flowchart TB
-      n0["node1<br>192.168.15.101<br>etcd, postgres, patroni<br>keepalived"]
-      n1["node2<br>192.168.15.102<br>etcd, postgres, patroni<br>keepalived"]
+      n0["node1<br>192.168.15.101<br>etcd, postgres, patroni<br>keepalived, recorder"]
+      n1["node2<br>192.168.15.102<br>etcd, postgres, patroni<br>keepalived, recorder"]
       subgraph s1["site office"]
-        n2["office1<br>10.20.0.11<br>etcd, postgres, patroni"]
+        n2["office1<br>10.20.0.11<br>etcd, postgres, patroni<br>recorder"]
       end
       l0(["VIP 192.168.15.200<br>follows the primary"])
       l0 -.-|"can hold"| n0
       l0 -.-|"can hold"| n1
-      l1(["PostgreSQL<br>asynchronous replication"])
+      l1(["PostgreSQL<br>synchronous replication"])
       n0 ---|"can be primary"| l1
       n1 ---|"can be primary"| l1
       n2 ---|"replica only"| l1
@@ -105,7 +108,7 @@ fn topology_of_a_full_cluster_has_every_link() {
     insta::assert_snapshot!(topology["links"].as_array().unwrap().iter().map(describe).collect::<String>(), @r#"
     "VIP 192.168.15.200" "follows the primary": can hold, can hold, can hold, can hold
     "VIP 192.168.15.100" "ingress": can hold, can hold, can hold
-    "PostgreSQL" "asynchronous replication": can be primary, can be primary, can be primary, can be primary
+    "PostgreSQL" "synchronous replication": can be primary, can be primary, can be primary, can be primary
     "etcd" "quorum 3 of 5": 1 vote, 1 vote, 1 vote, 2 votes
     "Kubernetes" "quorum 2 of 3": 1 vote, 1 vote, 1 vote
     "Backups and WAL" "to truenas": source, source, source, source

@@ -47,7 +47,8 @@ fn new_names() -> Vec<String> {
     let tables = catalog.schema().keys("").iter().map(|key| key.name).chain(catalog.roles());
     let names: BTreeSet<String> = playbooks.chain(tables.map(str::to_owned)).collect();
     let is_old = |name: &str| RESERVED.split_whitespace().any(|old| old == name);
-    let names: Vec<String> = names.into_iter().filter(|name| !is_old(name)).collect();
+    // The built-in recorder is on by default, and gives way to a namesake.
+    let names: Vec<String> = names.into_iter().filter(|name| !is_old(name) && name != "recorder").collect();
     assert!(names.len() > 50 && names.iter().any(|name| name == "metrics_gateway"), "{names:?}");
     names
 }
@@ -142,6 +143,15 @@ fn assert_names_make_no_difference(tables: &str, names: &[String], has_tables: b
 #[test]
 fn playbooks_with_all_later_names_change_nothing_else() {
     assert_names_make_no_difference(OLD_TABLES, &new_names(), false);
+}
+
+#[test]
+fn a_custom_recorder_turns_the_default_one_off() {
+    for has_table in [false, true] {
+        let ids = resources(&project(OLD_TABLES, &["recorder".to_owned()], has_table, ""));
+        assert!(ids.contains_key("node1/file:/etc/own-recorder"));
+        assert!(!ids.values().flatten().any(|line| line.contains("hacluster-pg-rewind")));
+    }
 }
 
 #[test]

@@ -66,7 +66,7 @@ fn the_documented_patch_adds_replaces_and_disables_steps() {
     // The patch has the file name of the built-in playbook, and must not replace it.
     let project = with_files(&[("playbooks/base.toml", patch.split("```").next().unwrap())]);
     let ended = project.run(&["validate"]);
-    assert_eq!((ended.code, ended.err.as_str()), (0, crate::cli::TUNING_HINT));
+    assert_eq!((ended.code, ended.err.as_str()), (0, ""));
     assert!(ended.out.contains("playbook base is patched by playbooks/base.toml"), "{}", ended.out);
     let resources = resources(&project);
     let find = |id: &str| resources.iter().find(|resource| resource.id == format!("node1/{id}"));

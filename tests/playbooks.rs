@@ -12,6 +12,7 @@ mod certificate_names;
 mod collectors;
 mod comments;
 mod consul_nomad;
+mod defaults;
 mod dashboards;
 mod data;
 mod databases;

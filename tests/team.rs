@@ -47,10 +47,10 @@ fn secrets_from_before_the_first_contact_reach_only_new_nodes() {
 
 #[test]
 fn the_example_environments_are_valid() {
-    for (name, is_synchronous) in [("staging", false), ("production", true)] {
+    for name in ["staging", "production"] {
         let file = format!("{ROOT}/docs/examples/gitops/{name}.toml");
         let inventory = inventory::load(Path::new(&file), Catalog::built_in()).unwrap();
-        assert_eq!((inventory.postgres.synchronous, inventory.postgres.user.len()), (is_synchronous, 1));
+        assert_eq!((inventory.postgres.synchronous, inventory.postgres.user.len()), (true, 1));
         assert_eq!(inventory.warnings(), []);
     }
 }

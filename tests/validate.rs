@@ -122,10 +122,13 @@ fn an_optional_secret_is_generated_under_its_usual_name() {
     let playbook = "[playbook]\nname = 'mine'\ntitle = 'mine'\n\
                     [settings]\ntoken = { type = 'generated_secret', optional = true, doc = 'token' }\n\
                     [[step]]\nname = 'token'\n\
-                    file = { path = '/etc/mine', content = '{{ secret(mine.token) }}', mode = '0600' }\n";
+                    file = { path = '/etc/mine', template = 'mine.j2', mode = '0600' }\n";
     let is_asked_for = |name: &str| {
         let inventory = format!("{VALID_INVENTORY}[mine]\ntoken = 'secret://{name}'\n");
-        let problems = problem_lines(&with_playbook(&inventory, playbook.as_bytes()));
+        let project = with_playbook(&inventory, playbook.as_bytes());
+        fs::create_dir(project.path().join("templates")).unwrap();
+        fs::write(project.path().join("templates/mine.j2"), "{{ secret(mine.token) }}").unwrap();
+        let problems = problem_lines(&project);
         assert!(problems.iter().all(|line| line.starts_with("HAC-W")), "{problems:?}");
         problems.iter().any(|line| line.starts_with("HAC-W432"))
     };

@@ -67,7 +67,6 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     crate::workspace::checks::overrides::check(&workspace)?;
     workspace.check_inputs()?;
     validate::warn(ui, &workspace)?;
-    validate::suggest_tuning(ui, &workspace.inventory);
     let reporter = Reporter::for_read_only(ui);
     let reading = block_on_this_thread(async {
         let names = snapshot::managed_host_names(&workspace);

@@ -15,6 +15,7 @@ use super::table::Table as _;
 use crate::base::builtin::{self, SourceFiles};
 use crate::base::problem::Problem;
 use crate::inventory::alias::Aliases;
+use crate::inventory::product::defaults::DERIVED_DEFAULTS;
 use crate::inventory::product::port_map::PORT_MAP;
 use crate::inventory::product::tables::{BuiltIn, TABLES};
 
@@ -190,6 +191,9 @@ fn schema(components: &[Declaration]) -> Schema {
         let values =
             component.settings.iter().map(|setting| (setting.key.name.to_owned(), setting.default.clone()));
         defaults[component.name] = values.collect::<Map<String, Json>>().into();
+    }
+    for (table, key) in DERIVED_DEFAULTS.iter().filter_map(|(path, _)| path.split_once('.')) {
+        defaults[table][key] = Json::Null;
     }
     Schema { tables: [root].into_iter().chain(TABLES.iter().copied()).chain(own).collect(), defaults }
 }

@@ -117,7 +117,7 @@ const CODES: &[(&str, &str)] = &[
     ),
     (
         "HAC-E052",
-        "Settings prevent the configured failover: a NAS that may be promoted beside synchronous replication without quorum commit, pg_rewind without full page writes, or a required watchdog that is missing.",
+        "Settings prevent the configured failover: pg_rewind without full page writes, or a required watchdog that is missing.",
     ),
     (
         "HAC-W052",

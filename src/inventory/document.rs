@@ -16,12 +16,14 @@ use crate::base::problem::{MAX_PROBLEMS, Problem, Severity};
 use crate::base::span::{Source, line_indices};
 use crate::inventory::product::app::read_app_files;
 use crate::inventory::product::dr::{is_region_file, region_files};
+use crate::inventory::product::postgres::{replication, rotation};
 
 use super::alias::{Upgrade, upgrade_inventory};
 use super::catalog::Catalog;
 use super::file::Inventory;
+use super::host::hosts;
 use super::host_hint::{suggest_host_name, use_free_addresses};
-use super::reader::Reader;
+use super::reader::{Reader, Spans};
 use super::tables::Tables;
 use super::{base_file, follow_on, literal_secrets, rule_fix, syntax};
 
@@ -215,6 +217,7 @@ fn model(
         tables.other_regions = read_other_regions(&source.name, &tables);
         tables.app_files = read_app_files(Path::new(&source.name), &tables);
     }
+    resolve_layout(&mut tables, &reader.spans);
     let read = Inventory {
         tables,
         spans: reader.spans,
@@ -240,6 +243,13 @@ fn model(
     use_free_addresses(&mut problems, &read);
     problems.extend(rule_problems(purpose, checked, &problems, &read));
     (Some(read), problems)
+}
+
+/// Fills in the defaults that depend on the nodes' roles and the applications' files.
+fn resolve_layout(tables: &mut Tables, spans: &Spans) {
+    let hosts = hosts(tables);
+    replication::resolve(tables.built_in_mut(), &hosts, spans);
+    tables.built_in_mut().postgres.user = rotation::users_with_defaults(tables);
 }
 
 /// Returns the problems in `found` that do not follow from the `earlier` ones, each with its fix.

@@ -148,9 +148,7 @@ impl InventoryDraft {
         } else {
             "preset = \"fast\" # failover speed: see `hacluster explain postgres.preset`\n"
         };
-        let head = format!(
-            "\n# Keeps the history for `hacluster why`, `forecast` and `insights`.\n[recorder]\n\n[postgres]\n{preset}"
-        );
+        let head = format!("\n[postgres]\n{preset}");
         if let Some(found) = &self.found {
             return format!("{head}{}", found.text());
         }
@@ -159,31 +157,9 @@ impl InventoryDraft {
         } else {
             format!("version = {}\n", self.postgres)
         };
-        let replication = self.replication();
         format!(
-            "{head}tuning = \"oltp\" # sized for each node: see `hacluster explain tuning`\n\
-             watchdog = \"software\" # resets the primary's machine if Patroni hangs\n\
-             {major}{replication}\n# Example application. `hacluster status --dsn` prints its connection string.\n\
-             [[postgres.user]]\nname = \"app\"\ngradual_rotation = true\n\
-             \n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n"
-        )
-    }
-
-    /// Returns the keys for quorum commit, if that costs no availability. With one standby, its failure would delay
-    /// commits. Distributions before PostgreSQL 17 lack Patroni 4.
-    fn replication(&self) -> String {
-        if self.machines.len() < 3 || self.postgres < 17 {
-            return String::new();
-        }
-        // With five votes, two nodes can fail at once, so a commit must be on three.
-        let (standbys, count) = if self.nas.is_some() || self.all().count() >= 5 {
-            ("two fastest standbys", "synchronous_node_count = 2\n")
-        } else {
-            ("fastest standby", "")
-        };
-        format!(
-            "\n# A commit waits for the {standbys}, and a failover takes seconds.\n\
-             synchronous = true\nsynchronous_mode = \"quorum\"\n{count}fast_failover = true\n"
+            "{head}{major}\n# Example application. `hacluster status --dsn` prints its connection string.\n\
+             [[postgres.user]]\nname = \"app\"\n\n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n"
         )
     }
 
@@ -263,7 +239,7 @@ mod tests {
             let read = parse("cluster.toml", draft.text().as_bytes());
             let read = read.unwrap_or_else(|problems| panic!("{}\n{problems:?}", draft.text()));
             assert_eq!(read.votes().total(), votes, "{}", draft.text());
-            assert_eq!(read.postgres.fast_failover, nodes >= 3, "{}", draft.text());
+            assert_eq!(read.postgres.fast_failover, nodes >= 2, "{}", draft.text());
             assert_eq!(read.postgres.synchronous_node_count, if votes == 5 { 2 } else { 1 });
             assert!(read.warnings().is_empty(), "{:?}", read.warnings());
         }
@@ -321,19 +297,13 @@ mod tests {
         [vip]
         database = "192.168.15.200"
 
-        # Keeps the history for `hacluster why`, `forecast` and `insights`.
-        [recorder]
-
         [postgres]
-        preset   = "fast"                 # failover speed: see `hacluster explain postgres.preset`
-        tuning   = "oltp"                 # sized for each node: see `hacluster explain tuning`
-        watchdog = "software"             # resets the primary's machine if Patroni hangs
-        version  = 15
+        preset  = "fast"                  # failover speed: see `hacluster explain postgres.preset`
+        version = 15
 
         # Example application. `hacluster status --dsn` prints its connection string.
         [[postgres.user]]
-        name             = "app"
-        gradual_rotation = true
+        name = "app"
 
         [[postgres.database]]
         name  = "app"

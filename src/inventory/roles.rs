@@ -123,9 +123,9 @@ mod tests {
         let hosts = read("").hosts();
         let database = ["base", "pki", "etcd", "postgres", "patroni", "keepalived"];
         let with = |more: &[&'static str]| [&database[..], more].concat();
-        assert_eq!(hosts[0].roles, with(&["k3s_node", "k3s", "redis"]));
-        assert_eq!(hosts[1].roles, with(&["redis"]));
-        assert_eq!(hosts[2].roles, with(&["k3s_node", "k3s"]));
+        assert_eq!(hosts[0].roles, with(&["k3s_node", "k3s", "recorder", "redis"]));
+        assert_eq!(hosts[1].roles, with(&["recorder", "redis"]));
+        assert_eq!(hosts[2].roles, with(&["k3s_node", "k3s", "recorder"]));
     }
 
     #[test]
@@ -133,7 +133,10 @@ mod tests {
         let text = BASE_INVENTORY.replace("\"-k3s\", \"redis\"", "\"k3s_agent\"");
         let more = "metallb = { pool = [\"192.168.15.240-192.168.15.250\"] }";
         let roles = parse("seed.toml", format!("{text}{more}").as_bytes()).unwrap().hosts()[1].roles.clone();
-        assert!(roles.ends_with(&["keepalived", "k3s_node", "k3s_agent", "metallb"]), "{roles:?}");
+        assert!(
+            roles.ends_with(&["keepalived", "k3s_node", "k3s_agent", "metallb", "recorder"]),
+            "{roles:?}"
+        );
 
         let name = "name    = \"node3\"\n";
         let agent = format!("{name}roles = [\"k3s_agent\"]\n");

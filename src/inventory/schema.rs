@@ -54,7 +54,7 @@ impl Schema {
         if self.lists().any(|list| list == table) { format!("[[{table}]]") } else { format!("[{table}]") }
     }
 
-    /// Returns the default of a key in TOML syntax, if the default is a non-empty scalar.
+    /// Returns the default of a key in TOML syntax, if the default is a fixed, non-empty scalar.
     pub fn default_of(&self, path: &str) -> Option<String> {
         match self.defaults.pointer(&format!("/{}", path.replace('.', "/")))? {
             Value::String(text) if !text.is_empty() => Some(format!("{text:?}")),

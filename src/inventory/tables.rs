@@ -20,7 +20,7 @@ use super::value::address::Cidr;
 use crate::inventory::product::app_files::AppFile;
 use crate::inventory::product::built_image::add_provisional_images;
 use crate::inventory::product::defaults::{
-    admit_containers, container_network, isolate_applications, resolve,
+    admit_containers, container_network, isolate_applications, record_history, resolve,
 };
 use crate::inventory::product::tables::BuiltIn;
 
@@ -101,11 +101,18 @@ impl Tables {
             .map(|component| (component.name, component.read(table.get(component.name), &known, reader)));
         let (custom, mut declared): (BTreeMap<_, _>, BTreeMap<_, _>) =
             declared.partition(|(name, _)| catalog.is_taken(name));
+        if catalog.namesakes().iter().all(|namesake| namesake.name != "recorder") {
+            record_history(&built_in, declared.get_mut("recorder"), &reader.spans);
+        }
         declared.extend(catalog.hidden.iter().map(|hidden| (hidden.name, hidden.read(None, &known, reader))));
         add_provisional_images(declared.get_mut("app"));
         isolate_applications(declared.get_mut("app"));
         admit_containers(&mut built_in, &declared, &reader.spans);
         Self { built_in, declared, custom, catalog, other_regions: Vec::new(), app_files: Vec::new() }
+    }
+
+    pub(super) fn built_in_mut(&mut self) -> &mut BuiltIn {
+        &mut self.built_in
     }
 
     /// Returns the networks that local clients connect from: the LANs, the pods and the containers.

@@ -10,6 +10,7 @@ use crate::base::problem::Problems;
 use crate::component::app::image::tags;
 use crate::component::app::impact;
 use crate::component::dr::operations::guards;
+use crate::component::patroni::safety_changes;
 use crate::component::postgres::operations::unlogged_tables;
 use crate::component::postgres::systems::SystemCompatibility;
 use crate::connection::connect;
@@ -253,13 +254,12 @@ fn add_warnings(workspace: &Workspace, reading: &mut PlanSnapshot, of_images: Ve
     let changes: Vec<_> = reading.selected_changes().collect();
     let is_slow = reading.started_at.elapsed() >= workspace.inventory.ssh.probe_timeout.length()
         && changes.iter().any(|one| matches!(one.change, Change::Unreadable(_)));
-    let interruptions = impact::describe(workspace, &reading.observed, &changes);
+    let mut interruptions = impact::describe(workspace, &reading.observed, &changes);
+    interruptions.extend(safety_changes::describe(&changes));
     reading.effects.extend(interruptions.into_iter().chain(of_images));
     reading.effects.extend(is_slow.then(|| {
         "Warning: some resources could not be read. If their node is slow, raise `probe_timeout` in [ssh]"
             .to_owned()
     }));
     reading.effects.extend(public_addresses::warnings(workspace, &reading.observed));
-    reading.effects.extend(requirements::watchdog_warning(workspace, &reading.observed));
-    reading.effects.extend(requirements::replication_warning(workspace));
 }

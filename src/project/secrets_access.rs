@@ -72,7 +72,7 @@ pub(crate) fn effective_secrets(
     external: &ExternalValues,
     inventory: &Inventory,
 ) -> Secrets {
-    stored.with_external(external.clone()).holding(&gradual_passwords(inventory, false))
+    stored.with_external(external.clone()).holding(&gradual_passwords(inventory))
 }
 
 /// The secrets that a command starts with.

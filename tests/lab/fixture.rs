@@ -88,8 +88,9 @@ impl StartState {
 }
 
 fn enable_synchronous_replication(stage: &mut Stage) -> Result {
-    stage.workdir.edit("preset  = \"fast\"", "preset  = \"fast\"\nsynchronous = true")?;
-    // Without quorum commit, the NAS may not become the primary.
+    let priority =
+        "synchronous_mode = \"priority\"\nsynchronous_mode_strict = false\nsynchronous_node_count = 1";
+    stage.workdir.edit("synchronous = false", priority)?;
     stage.workdir.edit("etcd_members = 2", "etcd_members = 2\nfailover_priority = 0")?;
     stage.apply().map(drop)
 }

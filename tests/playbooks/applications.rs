@@ -148,10 +148,12 @@ fn an_isolated_application_has_its_own_logins() {
         "{redis}"
     );
     let rules = |cluster: &Cluster| cluster.inventory.context()["computed"]["postgres_hba"].clone();
-    assert_eq!(rules(&isolated), json!(["host web wiki all reject", "host wiki web all reject"]));
+    let reject =
+        |database, user| ["", "_rotation"].map(|login| format!("host {database} {user}{login} all reject"));
+    assert_eq!(rules(&isolated), json!([reject("web", "wiki"), reject("wiki", "web")].concat()));
     let grant = "[[postgres.grant]]\nuser = 'web'\ndatabase = 'wiki'\nprivileges = ['CONNECT']";
     let granted = cluster(DOCKER, &format!("database = 'web'\nisolated = true\n{wiki}\n{grant}"));
-    assert_eq!(rules(&granted), json!(["host web wiki all reject"]));
+    assert_eq!(rules(&granted), json!(reject("web", "wiki")));
     assert!(release(&granted)["env"].get("REDIS_URL").is_none());
     assert_eq!(rules(&cluster(DOCKER, &format!("database = 'web'\n{wiki}"))), rules(&isolated));
     let shared = format!("database = 'web'\nisolated = false\n{wiki}\nisolated = false");

@@ -266,6 +266,7 @@ const SECRET_NAMES: &[&str] = &[
     "postgres-other",
     "redis",
     "registry",
+    "k3s-token",
     "redis-admin",
     "timescaledb-password",
     "cloudflare-tunnel",
@@ -315,7 +316,9 @@ fn check_keys(base: &Table, is_selected: fn(&str) -> bool) -> usize {
     let cluster =
         || RenderedEffects::parse_cluster(&base.to_string(), &secrets).unwrap_or_else(|why| panic!("{why}"));
     let before = RenderedEffects::from_cluster(&cluster());
-    assert!(!before.differs_from(&cluster(), ""), "it is the same each time");
+    for (id, again) in RenderedEffects::from_cluster(&cluster()).0 {
+        assert_eq!(before.0[&id], again, "{id} must be the same each time");
+    }
     let mut failures = String::new();
     let mut cases = Vec::new();
     for (table, path) in all_keys().into_iter().filter(|(_, path)| is_selected(path)) {

@@ -58,11 +58,11 @@ fn unavailable_packages_are_rejected_with_a_hint() {
         _ => DEBIAN_13,
     });
     insta::assert_snapshot!(diagnostics(&cluster, &mixed), @r#"
-    lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, but Debian 12 (node1, node2) provides PostgreSQL 15
+    lab.toml:48:11: error[HAC-E056]: `postgres.version` is 17, but Debian 12 (node1, node2) provides PostgreSQL 15
       set version = 15, or packages = "pgdg" to use the PostgreSQL project's repository
-    lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, but Ubuntu 24.04 (node3) provides PostgreSQL 16
+    lab.toml:48:11: error[HAC-E056]: `postgres.version` is 17, but Ubuntu 24.04 (node3) provides PostgreSQL 16
       set version = 16, or packages = "pgdg" to use the PostgreSQL project's repository
-    lab.toml:47:1: error[HAC-E056]: TimescaleDB is enabled on node1, but Debian 12 has no package for it
+    lab.toml:51:1: error[HAC-E056]: TimescaleDB is enabled on node1, but Debian 12 has no package for it
       remove [timescaledb] and the timescaledb extension, or set packages = "pgdg" in [postgres]
     Patroni 3.0 (node1, node2) does not support failover_priority, which was added in 3.2: any of the most up-to-date replicas can be promoted, including the NAS
     Patroni 3.0, 3.2 (node1, node2, node3) does not support member_slots_ttl, which was added in 4.0: a replica that is offline during a failover may have to be reinitialized, unless [backup] archives the WAL
@@ -159,7 +159,7 @@ fn an_unknown_system_is_reported_but_not_rejected() {
     insta::assert_snapshot!(diagnostics(&cluster, &unknown_os), @"the package versions of these operating systems are unknown until installation: nas (Devuan 6)");
     let cluster = lab_with("version = 17", "version = 17\npackages = \"pgdg\"");
     insta::assert_snapshot!(diagnostics(&cluster, &unknown_os), @r#"
-    lab.toml:45:12: error[HAC-E056]: `postgres.packages` is "pgdg", but nas does not report which release of devuan it runs
+    lab.toml:49:12: error[HAC-E056]: `postgres.packages` is "pgdg", but nas does not report which release of devuan it runs
       PGDG packages exist for Debian and Ubuntu, and are selected by VERSION_CODENAME in /etc/os-release
     "#);
 }
@@ -248,8 +248,7 @@ fn quorum_mode_is_refused_before_patroni_4() {
         .source()
         .text
         .replace("[truenas]", "[truenas]\nfailover_priority = 0");
-    let text =
-        text.replace("version = 15", "version = 15\nsynchronous = true\nsynchronous_mode = \"quorum\"");
+    let text = text.replace("synchronous = false", "synchronous_mode = \"quorum\"");
     let cluster = Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
     let refusal = "quorum mode requires Patroni 4.0";
     assert!(diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_12)).contains(refusal));

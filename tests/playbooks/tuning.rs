@@ -37,7 +37,7 @@ fn parameters(cluster: &Cluster, facts: impl Fn(&mut Facts)) -> (Value, Value) {
 
 #[test]
 fn an_untuned_cluster_does_not_depend_on_its_hardware() {
-    let untuned = parameters(&cluster(""), hardware(4096, 2));
+    let untuned = parameters(&cluster("tuning = \"off\""), hardware(4096, 2));
     assert_eq!(untuned, parameters(&cluster("tuning = \"off\""), hardware(65536, 16)));
     assert_eq!(untuned.0["shared_preload_libraries"], "");
     assert!(untuned.1["shared_buffers"].is_null());
@@ -131,13 +131,15 @@ fn preload_lists_are_merged() {
         [("", "timescaledb,pg_cron"), ("citus", "citus,timescaledb,pg_cron"), (complete, complete)]
     {
         let cluster = cluster(&format!(
-            "parameters = {{ shared_preload_libraries = \"{own}\" }}\n\
+            "tuning = \"off\"\nparameters = {{ shared_preload_libraries = \"{own}\" }}\n\
              database = [{{ name = \"shop\", extensions = [\"pg_cron\", \"timescaledb\"] }}]"
         ));
         let (shared, _) = parameters(&cluster, |_| ());
         assert_eq!([&shared["shared_preload_libraries"], &shared["cron.database_name"]], [merged, "shop"]);
     }
-    let separate = cluster("[timescaledb]\nparameters = { shared_preload_libraries = \"auto_explain\" }");
+    let separate = cluster(
+        "tuning = \"off\"\n[timescaledb]\nparameters = { shared_preload_libraries = \"auto_explain\" }",
+    );
     assert!(separate.file_text(TIMESCALEDB_CONF).contains("libraries = 'auto_explain,timescaledb'"));
 }
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::cmd::runtime::block_on;
-use crate::component::postgres::operations::tuning_report::{node_section, shared_section, untuned_hint};
+use crate::component::postgres::operations::tuning_report::{node_section, shared_section};
 use crate::component::postgres::systems::memory::tuned_nodes;
 use crate::connection::connect;
 use crate::facts::Needs;
@@ -32,8 +32,5 @@ pub(super) fn explain_tuning(ui: &Ui, workspace: &Workspace) -> Result<Exit, Fai
         paragraphs.push(format!("{host} is unreachable: {}\n", unreachable.why));
     }
     ui.print(&paragraphs.join("\n"))?;
-    if let Some(hint) = untuned_hint(&workspace.inventory) {
-        ui.note(hint);
-    }
     Ok(if observed.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable })
 }

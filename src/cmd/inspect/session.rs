@@ -53,7 +53,7 @@ impl<'a> InspectionSession<'a> {
     pub(super) fn caveats(&self, gaps: &[Gap], mut notes: Vec<String>) -> Vec<Value> {
         if !self.workspace.inventory.has_built_in("recorder") {
             notes.push(
-                "add [recorder] to the inventory to record downtime, lost commits and trends".to_owned(),
+                "enable [recorder] in the inventory to record downtime, lost commits and trends".to_owned(),
             );
         }
         let notes = notes.into_iter().map(|message| json!({ "type": "note", "message": message }));

@@ -86,8 +86,7 @@ impl LoadedSecrets {
     /// Writes the new secrets, and reports the changed `names` in the JSON output.
     fn save(&self, ui: &Ui, after: &Secrets, names: &[&str]) -> Result<(), Failure> {
         let is_new = self.store.form()?.is_none();
-        // The plan suggests `gradual_rotation`, which must then still find the old password.
-        self.store.replace(&after.remembering(&self.secrets, &gradual_passwords(&self.inventory, true)))?;
+        self.store.replace(&after.remembering(&self.secrets, &gradual_passwords(&self.inventory)))?;
         if is_new {
             ui.note(&format!(
                 "Created {} with new secrets. {}",

@@ -44,8 +44,11 @@ address = "10.0.0.13"
 database = "10.0.0.200"
 
 [etcd]
+[recorder]
+enabled = false
 [postgres]
 version = 17
+synchronous = false
 "#;
 
 pub(super) fn three_node_workspace() -> Workspace {

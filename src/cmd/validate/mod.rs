@@ -6,9 +6,8 @@ use clap::Args;
 use serde_json::json;
 
 use crate::base::problem::{Problem, Problems};
-use crate::component::postgres::operations::tuning_report::untuned_hint;
 use crate::connection::local_files;
-use crate::inventory::{Host, Inventory, Votes};
+use crate::inventory::{Host, Votes};
 use crate::project::options::Globals;
 use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure};
@@ -30,7 +29,6 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     problems.retain(|problem| !workspace.inventory.acknowledges(problem));
     let warnings = Problems::check(problems)?;
     show_warnings(ui, &workspace, &warnings)?;
-    suggest_tuning(ui, &workspace.inventory);
     let votes = workspace.inventory.votes();
     let (hosts, resources) = (workspace.hosts.len(), workspace.resources.len());
     ui.json(&json!({
@@ -79,13 +77,6 @@ fn further_problems(workspace: &Workspace) -> Vec<Problem> {
         workspace.warnings(),
     ]
     .concat()
-}
-
-/// Prints a hint if the inventory leaves PostgreSQL untuned without choosing to.
-pub(super) fn suggest_tuning(ui: &Ui, inventory: &Inventory) {
-    if let Some(hint) = untuned_hint(inventory) {
-        ui.note(hint);
-    }
 }
 
 /// Prints the warnings about the inventory and the playbooks.

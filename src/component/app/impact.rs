@@ -96,12 +96,7 @@ fn password_change(
         user.rotation_login().is_some_and(|login| !change_of(&login).is_some_and(sets_password));
     let is_changed = change_of(&user.name)
         .is_some_and(|change| matches!(change, Change::Update(_)) && sets_password(change));
-    let advice = if user.gradual_rotation.is_none() {
-        ". To avoid that, first set gradual_rotation = true in its [[postgres.user]]"
-    } else {
-        ""
-    };
     (is_changed && !is_second_stage).then(|| {
-        format!("Warning: {name} cannot open database connections between the new password of {} and its own release{advice}", user.name)
+        format!("Warning: {name} cannot open database connections between the new password of {} and its own release", user.name)
     })
 }

@@ -34,6 +34,7 @@ pub(crate) mod rollback;
 pub(crate) mod condition;
 pub(crate) mod member_log;
 pub(crate) mod status;
+pub(crate) mod safety_changes;
 pub(crate) mod synchronous;
 pub(crate) mod commit_check;
 mod fast_failover;

@@ -166,7 +166,6 @@ const RULES: &[Rule] = &[
     ssh_host::blocked_ipv6,
     limits::zero_limits,
     cluster::schema_version,
-    patroni::candidates::synchronous_nas,
     patroni::synchronous::options_without_mode,
     patroni::synchronous::standby_count,
     patroni::synchronous::unused_nosync,

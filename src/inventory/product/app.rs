@@ -143,11 +143,11 @@ pub(crate) fn has_app(tables: &Tables, user: &PostgresUser) -> bool {
     users.any(|own| (&own.name, own.instance) == (&user.name, user.instance))
 }
 
-/// Returns the secrets of the applications' database users that have `gradual_rotation`, which is `default` if unset.
-pub(crate) fn gradual_passwords(tables: &Tables, default: bool) -> Vec<&str> {
+/// Returns the secrets of the applications' database users that have `gradual_rotation`.
+pub(crate) fn gradual_passwords(tables: &Tables) -> Vec<&str> {
     let users = built_in_apps(tables).into_iter().filter_map(|app| database_user(tables, &app));
     users
-        .filter(|user| user.gradual_rotation.unwrap_or(default))
+        .filter(|user| user.gradual_rotation == Some(true))
         .filter_map(|user| Some(user.password.as_ref()?.name()))
         .collect()
 }

@@ -13,12 +13,20 @@ use crate::inventory::time_count::{Milliseconds, Seconds};
 use crate::inventory::value::Switch;
 use crate::inventory::{AddressRange, Cidr};
 
-/// Keys whose default [`resolve`] derives from another key, each paired with that source key.
+/// Keys whose default is derived from another key or table, each paired with that source.
 pub(crate) const DERIVED_DEFAULTS: &[(&str, &str)] = &[
     ("postgres.ttl", "postgres.preset"),
     ("postgres.loop_wait", "postgres.preset"),
     ("postgres.retry_timeout", "postgres.preset"),
     ("postgres.fast_failover_timeout", "postgres.fast_failover"),
+    ("postgres.synchronous", "postgres"),
+    ("postgres.synchronous_mode", "postgres"),
+    ("postgres.synchronous_mode_strict", "postgres"),
+    ("postgres.synchronous_node_count", "postgres"),
+    ("postgres.fast_failover", "postgres"),
+    ("postgres.watchdog", "postgres"),
+    ("recorder", "postgres"),
+    ("recorder.enabled", "postgres"),
     ("etcd.heartbeat_interval", "postgres.preset"),
     ("etcd.election_timeout", "postgres.preset"),
     ("etcd.enabled", "postgres.enabled"),
@@ -53,6 +61,13 @@ pub(crate) fn admit_containers(tables: &mut BuiltIn, declared: &BTreeMap<&str, J
     }
 }
 
+/// Enables the recorder for a database, unless the inventory has its table.
+pub(crate) fn record_history(tables: &BuiltIn, recorder: Option<&mut Json>, spans: &Spans) {
+    if let Some(recorder) = recorder.filter(|_| !spans.contains_key("recorder")) {
+        recorder["enabled"] = tables.postgres.enabled.on().into();
+    }
+}
+
 /// Isolates each of several applications, unless it has `isolated = false`.
 pub(crate) fn isolate_applications(apps: Option<&mut Json>) {
     let apps = apps.and_then(Json::as_array_mut).into_iter().flatten();
@@ -65,16 +80,11 @@ pub(crate) fn isolate_applications(apps: Option<&mut Json>) {
 
 fn resolve_database(tables: &mut BuiltIn, spans: &Spans) {
     let near = tables.near();
-    let has_sites =
-        tables.lans().nth(1).is_some() || tables.node.windows(2).any(|pair| pair[0].site != pair[1].site);
     let (postgres, etcd) = (&mut tables.postgres, &mut tables.etcd);
     let timing = postgres.preset.timing();
     postgres.ttl.get_or_insert(Seconds(timing.ttl));
     postgres.loop_wait.get_or_insert(Seconds(timing.loop_wait));
     postgres.retry_timeout.get_or_insert(Seconds(timing.retry_timeout));
-    if postgres.fast_failover {
-        postgres.fast_failover_timeout.get_or_insert(Seconds(if has_sites { 10 } else { 3 }));
-    }
     etcd.heartbeat_interval.get_or_insert(Milliseconds(timing.heartbeat_interval));
     etcd.election_timeout.get_or_insert(Milliseconds(timing.election_timeout));
     if !spans.contains_key("etcd.enabled") {

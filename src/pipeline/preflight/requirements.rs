@@ -197,32 +197,6 @@ fn missing_watchdogs(cluster: &Cluster, observed: &ObservedState) -> Option<Prob
     Some(Problem::error(&location.source, "HAC-E052", location.span, message).help(help))
 }
 
-/// Warns of machines without a watchdog, unless the inventory has chosen a mode.
-pub(crate) fn watchdog_warning(cluster: &Cluster, observed: &ObservedState) -> Option<String> {
-    let mut names = cluster.names_with_role("patroni");
-    let is_open = names.len() > 1 && !cluster.inventory.is_written("postgres.watchdog");
-    names.retain(|name| {
-        observed.facts.get(*name).is_some_and(|facts| !facts.identity.watchdog && !facts.identity.container)
-    });
-    (is_open && !names.is_empty()).then(|| {
-        format!(
-            "no watchdog stops the primary on {} if Patroni hangs: set watchdog = \"software\" in [postgres], or \"automatic\" to go without",
-            names.join(", ")
-        )
-    })
-}
-
-/// Warns of asynchronous replication where `init` would not choose it, unless the inventory has chosen a mode.
-pub(crate) fn replication_warning(cluster: &Cluster) -> Option<String> {
-    let inventory = &cluster.inventory;
-    let is_suited = cluster.names_with_role("patroni").len() >= 3
-        && inventory.votes().total() == 3
-        && !inventory.truenas.enabled.on();
-    let text =
-        "a failover can lose the last commits: set synchronous = true in [postgres], or false to accept that";
-    (is_suited && !inventory.is_written("postgres.synchronous")).then(|| text.to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -35,7 +35,7 @@ const QUORUM: &str = "synchronous_mode = \"quorum\"\nsynchronous_node_count = 2"
 
 fn configure(stage: &Stage, options: &str) -> Result {
     stage.workdir.edit("[truenas]", "[truenas]\nfailover_priority = 0\nnosync = true")?;
-    stage.workdir.edit("[postgres]", &format!("[postgres]\nsynchronous = true\n{options}"))
+    stage.workdir.edit("synchronous = false", options)
 }
 
 fn wait_for_status(stage: &mut Stage, code: i32, text: &str) -> Result {
@@ -61,7 +61,7 @@ fn switch_over_and_restart(stage: &mut Stage, standby_role: &str) -> Result {
 }
 
 fn strict(stage: &mut Stage) -> Result<String> {
-    configure(stage, STRICT)?;
+    configure(stage, &format!("synchronous_mode = \"priority\"\n{STRICT}"))?;
     // Also declare a user, so that `apply` has to commit a transaction, which needs a standby in strict
     // mode.
     stage.workdir.edit("[timescaledb]", "[[postgres.user]]\nname = \"app\"\n\n[timescaledb]")?;

@@ -59,7 +59,7 @@ fn a_crashed_primary_fails_over_immediately_only_in_synchronous_mode() {
     };
     let text = include_str!("../../../inventories/lab.toml");
     let text = text.replace("[truenas]", "[truenas]\nfailover_priority = 0");
-    let text = text.replace("preset  = \"fast\"", "synchronous = true");
+    let text = text.replace("synchronous = false", "");
     assert_eq!(
         timeout(Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap())),
         0
@@ -72,7 +72,7 @@ fn synchronous_options_reach_patroni_only_when_they_are_set() {
     let rendered = |options: &str| {
         let text = include_str!("../../../inventories/lab.toml")
             .replace("[truenas]", "[truenas]\nfailover_priority = 0\nnosync = true")
-            .replace("preset  = \"fast\"", &format!("synchronous = true\n{options}"));
+            .replace("synchronous = false", options);
         let cluster =
             Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
         let has_tag = |host| {
@@ -84,7 +84,7 @@ fn synchronous_options_reach_patroni_only_when_they_are_set() {
         ["synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"]
             .map(|key| patroni.config[key].to_string())
     };
-    assert_eq!(rendered(""), ["true", "null", "null"]);
+    assert_eq!(rendered("synchronous_mode = \"priority\""), ["true", "null", "null"]);
     let all = "synchronous_mode = \"quorum\"\nsynchronous_mode_strict = true\nsynchronous_node_count = 2";
     assert_eq!(rendered(all), ["\"quorum\"", "true", "2"]);
 }

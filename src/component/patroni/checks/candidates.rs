@@ -3,24 +3,6 @@
 use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
-use crate::inventory::product::postgres::SynchronousMode;
-
-/// Rejects a NAS that is a failover candidate beside priority-based synchronous replication. Patroni promotes only the
-/// standby for which every commit waits.
-pub(crate) fn synchronous_nas(inventory: &Inventory) -> Vec<Problem> {
-    let (nas, postgres) = (&inventory.truenas, &inventory.postgres);
-    let is_priority = postgres.synchronous && postgres.synchronous_mode == SynchronousMode::Priority;
-    if !(is_priority && nas.enabled.on() && nas.failover_priority > 0) {
-        return Vec::new();
-    }
-    let message = format!(
-        "without quorum commit, Patroni can promote the NAS \"{}\" only if every commit waits for it",
-        nas.name
-    );
-    let problem = inventory.problem("HAC-E052", "postgres.synchronous", message);
-    let help = "add synchronous_mode = \"quorum\" to [postgres], or failover_priority = 0 to [truenas] to keep it as a replica only";
-    vec![problem.also(inventory.span("truenas"), "configured as a failover candidate").help(help)]
-}
 
 /// The lowest recommended `maximum_lag_on_failover`, in bytes. With a lower value, even a slight
 /// lag prevents promotion of the NAS.

@@ -1,10 +1,10 @@
 //! Rules for fast failover, which is safe only if a primary cannot commit without its standbys.
 
-use super::synchronous::eligible_standbys;
 use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::product::postgres::SynchronousMode;
+use crate::inventory::product::postgres::replication::eligible_standbys;
 
 const TIMEOUT: &str = "postgres.fast_failover_timeout";
 const MIN_TIMEOUT_SECONDS: u32 = 2;

@@ -3,6 +3,7 @@
 use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::product::postgres::SynchronousMode;
+use crate::inventory::product::postgres::replication::eligible_standbys;
 use crate::inventory::{Host, Inventory};
 
 const COUNT: &str = "postgres.synchronous_node_count";
@@ -11,12 +12,6 @@ const ADD_STANDBY: &str = "add a PostgreSQL node or remove a `nosync`";
 
 fn is_enabled(inventory: &Inventory) -> bool {
     inventory.postgres.enabled.on() && inventory.postgres.synchronous
-}
-
-/// Returns how many members can be synchronous standbys, whichever member is the primary.
-pub(super) fn eligible_standbys(hosts: &[Host]) -> usize {
-    let eligible = || hosts.iter().filter(|host| host.has("patroni") && !host.nosync);
-    eligible().count() - usize::from(eligible().any(|host| host.failover_priority > 0))
 }
 
 /// Reports synchronous replication options that are set while synchronous mode is off. Patroni
@@ -32,7 +27,7 @@ pub(crate) fn options_without_mode(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("`{key}` requires synchronous replication, which is off");
         inventory
             .problem("HAC-E054", key, message)
-            .help(Hint::remove_line().then(", or add synchronous = true to [postgres]"))
+            .help(Hint::remove_line().then(", or set synchronous = true in [postgres]"))
     };
     options.into_iter().filter(|(_, is_set)| *is_set && !postgres.synchronous).map(problem).collect()
 }
@@ -88,9 +83,6 @@ pub(crate) fn unused_nosync(inventory: &Inventory) -> Vec<Problem> {
 
 /// Reports values of `synchronous_commit` with which PostgreSQL does not wait for a standby.
 pub(crate) fn local_commits(inventory: &Inventory) -> Vec<Problem> {
-    let value =
-        inventory.postgres.parameters.get("synchronous_commit").map(|value| value.to_string().to_lowercase());
-    let is_local = |value: &String| ["off", "false", "no", "0", "local"].contains(&value.as_str());
     let problem = |value| {
         let message = format!(
             "`synchronous_commit` is {value}, so commits do not wait for a standby despite `postgres.synchronous`"
@@ -103,5 +95,11 @@ pub(crate) fn local_commits(inventory: &Inventory) -> Vec<Problem> {
         };
         problem.help("remove this line, and set the parameter only in sessions that may lose commits")
     };
-    value.filter(|value| is_enabled(inventory) && is_local(value)).map(problem).into_iter().collect()
+    inventory
+        .postgres
+        .local_commit_level()
+        .filter(|_| is_enabled(inventory))
+        .map(problem)
+        .into_iter()
+        .collect()
 }

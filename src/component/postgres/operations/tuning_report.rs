@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use crate::component::postgres::tuning::budget::Share;
 use crate::component::postgres::tuning::node::TunedNode;
-use crate::inventory::Inventory;
 use crate::inventory::product::postgres::server::{PRELOAD, Parameters, Server, derived};
 use crate::report::table::format_table;
 
@@ -14,14 +13,6 @@ use crate::report::table::format_table;
 pub(crate) struct TuningSection {
     pub(crate) text: String,
     pub(crate) json: Value,
-}
-
-/// Returns a hint if the inventory neither enables nor disables tuning.
-pub(crate) fn untuned_hint(inventory: &Inventory) -> Option<&'static str> {
-    (inventory.postgres.enabled.on() && inventory.postgres.tuning.is_none()).then_some(
-        "hint: PostgreSQL is not sized for the nodes' hardware; in [postgres], set tuning = \"oltp\" \
-         (causes a rolling restart) or tuning = \"off\"",
-    )
 }
 
 /// Describes the parameters that are the same on all nodes of a server.

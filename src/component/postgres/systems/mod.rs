@@ -60,9 +60,7 @@ impl<'a> SystemCompatibility<'a> {
                     "quorum mode requires Patroni 4.0, and the version on {} is older",
                     hosts.join(", ")
                 );
-                let also = if self.inventory.postgres.fast_failover { " and `fast_failover`" } else { "" };
-                let help =
-                    format!("remove this line{also}, or first upgrade Patroni with packages = \"pgdg\"");
+                let help = "set synchronous_mode = \"priority\" without `fast_failover`, or first upgrade Patroni with packages = \"pgdg\"";
                 self.problem("postgres.synchronous_mode", message).help(help)
             },
         )

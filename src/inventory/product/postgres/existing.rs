@@ -107,9 +107,11 @@ impl ExistingSettings {
         if self.port != 5432 {
             text.push_str(&format!("port = {}\n", self.port));
         }
-        if self.synchronous {
-            text.push_str(&self.synchronous_settings());
-        }
+        text.push_str("\n# These keys keep the present behavior. After `adopt`, remove them to get hacluster's defaults.\n");
+        text.push_str(&format!(
+            "tuning = \"off\"\nwatchdog = \"automatic\"\n{}",
+            self.replication_settings()
+        ));
         let parameters = self.parameters.iter().filter(|(name, _)| is_configurable(name));
         let parameters: String = parameters
             .map(|(name, value)| {
@@ -143,19 +145,17 @@ impl ExistingSettings {
             && (user == "all" || self.users.iter().any(|known| known.name == user.trim_start_matches('+')))
     }
 
-    fn synchronous_settings(&self) -> String {
-        let options = &self.synchronous_options;
-        let mut text = "synchronous = true\n".to_owned();
-        if options.quorum {
-            text.push_str("synchronous_mode = \"quorum\"\n");
+    fn replication_settings(&self) -> String {
+        if !self.synchronous {
+            return "synchronous = false\n".to_owned();
         }
-        if options.strict {
-            text.push_str("synchronous_mode_strict = true\n");
-        }
-        if options.standbys > 1 {
-            text.push_str(&format!("synchronous_node_count = {}\n", options.standbys));
-        }
-        text
+        let SynchronousOptions { quorum, strict, standbys } = self.synchronous_options;
+        format!(
+            "synchronous = true\nsynchronous_mode = \"{}\"\nsynchronous_mode_strict = {strict}\n\
+             synchronous_node_count = {}\nfast_failover = false\n",
+            if quorum { "quorum" } else { "priority" },
+            standbys.max(1)
+        )
     }
 }
 
@@ -365,13 +365,23 @@ mod tests {
     }
 
     #[test]
-    fn existing_cluster_converts_to_tables() {
+    fn existing_cluster_keeps_its_behavior() {
         let found: ExistingSettings = serde_json::from_str(DISCOVERY_OUTPUT).unwrap();
-        insta::assert_snapshot!(found.text(), @r#"
+        insta::assert_snapshot!(found.text().split_once("\n[postgres.parameters]").unwrap().0, @r#"
         data = "/var/lib/postgresql/17/main"
         max_connections = 150
 
-        [postgres.parameters]
+        # These keys keep the present behavior. After `adopt`, remove them to get hacluster's defaults.
+        tuning = "off"
+        watchdog = "automatic"
+        synchronous = false
+        "#);
+    }
+
+    #[test]
+    fn existing_cluster_converts_to_tables() {
+        let found: ExistingSettings = serde_json::from_str(DISCOVERY_OUTPUT).unwrap();
+        insta::assert_snapshot!(found.text().split_once("[postgres.parameters]\n").unwrap().1, @r#"
         max_wal_senders = "10"
         work_mem = "8MB"
 

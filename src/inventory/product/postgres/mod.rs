@@ -11,6 +11,8 @@ pub(crate) mod extensions;
 pub(crate) mod locale;
 pub mod objects;
 pub(crate) mod percentage;
+pub(crate) mod replication;
+pub(crate) mod rotation;
 pub(crate) mod server;
 pub(crate) mod sizing;
 
@@ -70,15 +72,16 @@ table! {
         loop_wait: Option<Seconds>;
         /// time for which Patroni retries etcd and PostgreSQL operations; the default depends on `preset`
         retry_timeout: Option<Seconds>;
-        /// use synchronous replication: commits wait for a standby while one is available
+        /// commits wait for a standby; true if a member can be one
         synchronous: bool = false;
-        /// with `synchronous`: "priority" waits for the standbys that Patroni chose, "quorum" for the fastest ones
+        /// with `synchronous`: "quorum" waits for the fastest standbys, "priority" for those that Patroni chose; "quorum" from
+        /// version 17 or with "pgdg", otherwise "priority"
         synchronous_mode: SynchronousMode = SynchronousMode::Priority;
-        /// with `synchronous`: commits block while no standby is available
+        /// with `synchronous`: commits block while no standby is available; true if losing the standbys' nodes stops etcd anyway
         synchronous_mode_strict: bool = false;
-        /// with `synchronous`: number of standbys that must confirm a commit
+        /// with `synchronous`: number of standbys that must confirm a commit; 2 with five etcd votes and four members, otherwise 1
         synchronous_node_count: u32 = 1;
-        /// replace an unreachable primary within seconds instead of waiting for `ttl`; requires quorum commit
+        /// replace an unreachable primary within seconds instead of waiting for `ttl`; true with quorum commit and three etcd votes
         fast_failover: bool = false;
         /// with `fast_failover`: time without a response after which the primary counts as failed; 3 s, or 10 s
         /// across sites
@@ -88,8 +91,8 @@ table! {
         /// maximum number of connections; the same on every member
         max_connections: u32 = 100;
         /// size PostgreSQL for each node's hardware: "oltp" for many short queries, "analytics" for few large
-        /// ones; off if unset
-        tuning: Option<Tuning>;
+        /// ones, or "off"
+        tuning: Tuning = Tuning::Oltp;
         /// with `tuning`: memory budget of PostgreSQL on each node; by default, a share of the node's memory
         memory: Option<Capacity>;
         /// additional PostgreSQL parameters; memory sizes can be percentages of a node's memory, such as "25%"
@@ -111,7 +114,8 @@ table! {
         tls_key: Option<SecretName>;
         /// allow a planned move of the primary although it empties unlogged tables that have rows
         discard_unlogged_tables: bool = false;
-        /// whether a watchdog resets the node if Patroni hangs; "software" loads the kernel's own if there is no other
+        /// whether a watchdog resets the node if Patroni hangs; "software" loads the kernel's own if there is no other;
+        /// "software" with several members, otherwise "automatic"
         watchdog: Watchdog = Watchdog::Automatic;
         /// data directory; /var/lib/postgresql/VERSION/CLUSTER by default
         data: Option<HostPath>;
@@ -132,7 +136,7 @@ table! {
 
 impl Postgres {
     pub fn is_tuned(&self) -> bool {
-        self.tuning.is_some_and(|tuning| tuning != Tuning::Off)
+        self.tuning != Tuning::Off
     }
 
     /// Returns true if a user, database or grant is declared for the Patroni cluster.

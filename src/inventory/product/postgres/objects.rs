@@ -42,7 +42,8 @@ table! {
         password: Option<SecretName>;
         /// manage the role's password; false leaves the current password unchanged
         set_password: bool = true;
-        /// keep the old password valid until the applications have the new one, by way of a second login
+        /// keep the old password valid until the applications have the new one, by way of a second login; true if an
+        /// application logs in as this user and can change its login
         gradual_rotation: Option<bool>;
         /// allow the role to log in; false for a group role
         login: bool = true;

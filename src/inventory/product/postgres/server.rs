@@ -159,9 +159,9 @@ impl<'t> Server<'t> {
 
     fn tuned_defaults(&self) -> Vec<(&'static str, &'static str, &'static str)> {
         let mut rows = match self.tables.postgres.tuning {
-            None | Some(Tuning::Off) => return Vec::new(),
-            Some(Tuning::Oltp) => OLTP.to_vec(),
-            Some(Tuning::Analytics) => ANALYTICS.to_vec(),
+            Tuning::Off => return Vec::new(),
+            Tuning::Oltp => OLTP.to_vec(),
+            Tuning::Analytics => ANALYTICS.to_vec(),
         };
         rows.extend(TUNED);
         if self.major >= 15 {

@@ -66,9 +66,9 @@ impl NodeSizing {
         let mut servers = Server::enabled(tables);
         servers.retain(|server| host.has(server.table));
         let workload = match tables.postgres.tuning {
-            None | Some(Tuning::Off) => None,
-            Some(Tuning::Oltp) => Some(Workload::Oltp),
-            Some(Tuning::Analytics) => Some(Workload::Analytics),
+            Tuning::Off => None,
+            Tuning::Oltp => Some(Workload::Oltp),
+            Tuning::Analytics => Some(Workload::Analytics),
         };
         let is_specific = workload.is_some() || !node_parameters(tables, host).is_empty();
         if !servers.iter().any(|server| is_specific || server.percentages().next().is_some()) {

@@ -283,11 +283,11 @@ overload() {
 turn_off() {
     find_roles
     start_clients
-    sed -i -E 's/^(synchronous|fast_failover)/#&/' $HACLUSTER_FILE
-    prints 0 'a failover can lose the last commits' apply
+    sed -i '/^\[postgres\]/a synchronous = false' $HACLUSTER_FILE
+    prints 0 'a failover can lose the last ones' apply
     on_all '! systemctl -q is-active patroni-fence && test ! -e /etc/patroni/fence.json'
-    sed -i -E 's/^#(synchronous|fast_failover)/\1/' $HACLUSTER_FILE
-    apply
+    sed -i '/^synchronous = false/d' $HACLUSTER_FILE
+    prints 0 'commits wait for a standby from now on' apply
     finish '.timelines == 1'
     is_converged
 }

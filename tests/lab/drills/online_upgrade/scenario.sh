@@ -226,7 +226,7 @@ is_converting() { [[ ! -e $1/var/lib/postgresql/15/shop/postmaster.pid && -e $1/
 
 # Without a VIP, the pools reach the primary through HAProxy. Commits also wait for the replica.
 use_haproxy() {
-    sed -i '/^\[vip\]/,/^$/d; s/^preset .*/&\nsynchronous = true\nsynchronous_mode_strict = true/; s/^\[pgbouncer\]/[haproxy]\n\n&/' \
+    sed -i '/^\[vip\]/,/^$/d; s/^preset .*/&\nsynchronous_mode_strict = true/; s/^\[pgbouncer\]/[haproxy]\n\n&/' \
         "$HACLUSTER_FILE"
 }
 

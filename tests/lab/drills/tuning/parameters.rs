@@ -8,9 +8,8 @@ use crate::lab::seconds;
 use crate::stage::Stage;
 
 pub(super) fn check_tuning(stage: &mut Stage) -> Result<String> {
-    write_inventory(stage, "")?;
+    write_inventory(stage, "tuning = \"off\"\n")?;
     converge(stage)?;
-    ensure_mentions(&stage.expect(0, &["plan"])?, "tuning = \"oltp\"")?;
     ensure_shared_buffers(stage, "node1", "128MB")?;
 
     let (primary, replica) = roles(stage)?;
