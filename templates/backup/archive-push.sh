@@ -6,8 +6,20 @@ stanza=$1 file=$2
 # A shutdown waits for the archiver, and pgBackRest waits minutes for an unreachable repository.
 # WAL that is not archived within this time stays in pg_wal.
 grace=15
+# While this file is new, a member that starts does not wait for the repository.
+failure=/run/postgresql/.archive-unreachable
+# Commits may be waiting for this member to return as a standby, so the time before the shutdown counts too.
 is_shutdown_overdue() {
-    grep -qs '^stopping' postmaster.pid && [ $(($(date +%s) - $(stat -c %Y postmaster.pid))) -ge $grace ]
+    grep -qs '^stopping' postmaster.pid || return
+    is_old postmaster.pid || is_stalled || return
+    touch $failure || :
+}
+
+is_old() { [ -n "$(find "$1" ! -newermt "-$grace seconds" 2>/dev/null)" ]; }
+
+is_stalled() {
+    is_old "pg_wal/archive_status/${file##*/}.ready" &&
+        [ -z "$(find pg_wal/archive_status -name '*.done' -newerct "-$grace seconds")" ]
 }
 
 # A replica marks the WAL that it receives as archived, and a rewind or a crash leaves segments without any mark. After a
@@ -49,7 +61,6 @@ is_superseded() {
 # Before Patroni recovers or rewinds a former primary, it runs this command for every waiting segment, with an absolute
 # path, and continues after a failure. An unreachable repository must not delay each of them.
 push_for_patroni() {
-    failure=/run/postgresql/.archive-unreachable
     [ -z "$(find $failure -mmin -1 2>/dev/null)" ] || return 1
     start=$(date +%s)
     timeout --foreground 60 pgbackrest --stanza="$stanza" --io-timeout=5 --no-archive-async archive-push "$file" && return

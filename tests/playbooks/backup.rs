@@ -420,6 +420,20 @@ fn archiving_gives_up_only_when_a_shutdown_is_overdue() {
     assert_eq!(run_archive_command(data.path(), "exit 0", "pg_wal/A"), Some(1));
 }
 
+#[test]
+fn a_shutdown_does_not_wait_for_archiving_that_had_already_stalled() {
+    let data = tempfile::tempdir().unwrap();
+    let status = data.path().join("pg_wal/archive_status");
+    fs::create_dir_all(&status).unwrap();
+    fs::write(data.path().join("postmaster.pid"), "stopping\n").unwrap();
+    fs::File::create(status.join("B.ready")).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    fs::write(status.join("A.done"), "").unwrap();
+    assert_eq!(run_archive_command(data.path(), "exit 0", "pg_wal/B"), Some(0), "it is only behind");
+    fs::remove_file(status.join("A.done")).unwrap();
+    assert_eq!(run_archive_command(data.path(), "exit 0", "pg_wal/B"), Some(1));
+    assert!(data.path().join(".archive-unreachable").exists());
+}
+
 /// Patroni passes an absolute path, and PostgreSQL a relative one.
 #[test]
 fn a_former_primary_waits_for_an_unreachable_repository_only_once() {

@@ -25,7 +25,7 @@ pub const DRILLS: &[Drill] = &[
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "with each node off, every command and component succeeds, or refuses before a change; no request fails",
-        run: |stage| run(stage, "install matrix", 5400),
+        run: |stage| run(stage, "install without_node3 without_node1 without_node2", 5400),
     },
 ];
 

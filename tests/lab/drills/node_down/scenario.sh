@@ -123,14 +123,15 @@ missed_release() {
 }
 
 matrix() {
-    local node
-    for node in node1 node2 node3; do
-        power_off $node
-        /usr/bin/python3 -B "$here/matrix.py" $node commands >&3
-        release_without $node
-        /usr/bin/python3 -B "$here/matrix.py" $node playbooks >&3
-        power_on $node
-    done
+    power_off "$1"
+    /usr/bin/python3 -B "$here/matrix.py" "$1" commands >&3
+    release_without "$1"
+    /usr/bin/python3 -B "$here/matrix.py" "$1" playbooks >&3
+    power_on "$1"
 }
+
+without_node1() { matrix node1; }
+without_node2() { matrix node2; }
+without_node3() { matrix node3; }
 
 run_phases "$@"
