@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::cli::{TestProject, VALID_INVENTORY};
+use crate::cli::{TestProject, VALID_INVENTORY, inventory_with};
 use crate::overrides::{codes, problems, write};
 
 const PLAYBOOK: &str = r#"[playbook]
@@ -38,7 +38,7 @@ command = { run = "shop", creates = "/run/shop" }
 const TEMPLATE: &str = "shop.procs={{ shop.procs }} {{ shop.level }} {{ computed.with.postgres|length }}\n";
 
 fn shop(playbook: &str, table: &str) -> TestProject {
-    let project = TestProject::new(&format!("{VALID_INVENTORY}\n[shop]\n{table}"));
+    let project = TestProject::new(&inventory_with(&format!("\n[shop]\n{table}")));
     for (directory, name, text) in [("playbooks", "shop.toml", playbook), ("templates", "shop.j2", TEMPLATE)]
     {
         fs::create_dir(project.path().join(directory)).unwrap();
@@ -148,8 +148,7 @@ fn each_built_in_warning_has_its_own_code() {
 
 #[test]
 fn a_former_built_in_name_is_unknown() {
-    let validate =
-        |tables: &str| problems(&TestProject::new(&format!("{VALID_INVENTORY}{tables}")), &["validate"]);
+    let validate = |tables: &str| problems(&TestProject::new(&inventory_with(tables)), &["validate"]);
     assert_eq!(codes(&validate("[redis]\npersistence = '1s'\nloss = '1s'\n")), ["HAC-E010"]);
     let found = validate("[truenas]\naddress = '192.168.15.50'\nplatform = 'scale'\n").concat();
     assert!(found.contains("run `fmt --upgrade` with hacluster 0.4.0"), "{found}");

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// A valid inventory with three nodes.
-pub(crate) const VALID_INVENTORY: &str = r#"[cluster]
+pub(crate) const VALID_INVENTORY: &str = r#"backup.enabled = false
+[cluster]
 name = "cold"
-
 [network]
 subnet = "192.168.15.0/24"
 
@@ -40,6 +40,11 @@ version = 17
 [timescaledb]
 port = 5434
 "#;
+
+/// Returns [`VALID_INVENTORY`] followed by `tables`, which may have their own `[backup]`.
+pub(crate) fn inventory_with(tables: &str) -> String {
+    VALID_INVENTORY.replacen("backup.enabled = false", "", tables.matches("[backup]").count()) + tables
+}
 
 /// A temporary directory with a `cluster.toml`, in which the binary runs with an empty environment.
 pub(crate) struct TestProject(TempDir);
@@ -110,11 +115,11 @@ fn validation_errors_show_their_source_location() {
     HAC-E010
 
       × unknown key `nmae` in [cluster]
-       ╭─[cluster.toml:3:1]
-     2 │ name = "cold"
-     3 │ nmae = "x"
+       ╭─[cluster.toml:4:1]
+     3 │ name = "cold"
+     4 │ nmae = "x"
        · ────
-     4 │ 
+     5 │ [network]
        ╰────
       help: remove the line: `name` is already set
 
@@ -124,7 +129,7 @@ fn validation_errors_show_their_source_location() {
     assert_eq!((json.code, json.err.as_str()), (1, ""));
     let lines: Vec<serde_json::Value> = json.out.lines().map(|l| serde_json::from_str(l).unwrap()).collect();
     assert_eq!(lines[0]["version"], 1);
-    assert_eq!((&lines[1]["code"], &lines[1]["locations"][0]["line"]), (&"HAC-E010".into(), &3.into()));
+    assert_eq!((&lines[1]["code"], &lines[1]["locations"][0]["line"]), (&"HAC-E010".into(), &4.into()));
     assert_eq!((&lines[2]["type"], &lines[2]["cause"]), (&"error".into(), &"configuration".into()));
 }
 

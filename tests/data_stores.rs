@@ -4,12 +4,12 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::cli::{TestProject, VALID_INVENTORY};
+use super::cli::{TestProject, inventory_with};
 
 const BUCKET: &str = "[s3]\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n";
 
 fn with_docker(tables: &str) -> TestProject {
-    let project = TestProject::new(&format!("{VALID_INVENTORY}[docker]\n{BUCKET}{tables}"));
+    let project = TestProject::new(&inventory_with(&format!("[docker]\n{BUCKET}{tables}")));
     fs::create_dir(project.path().join("templates")).unwrap();
     fs::write(project.path().join("templates/wiki.yaml"), "services: {}\n").unwrap();
     project

@@ -1,6 +1,6 @@
 //! Tests of `hacluster explain`. No test here contacts a host.
 
-use super::cli::{TestProject, VALID_INVENTORY};
+use super::cli::{TestProject, VALID_INVENTORY, inventory_with};
 
 #[test]
 fn explain_faults_reports_the_tolerated_host_losses() {
@@ -52,7 +52,7 @@ fn outcome_without(project: &TestProject, hosts: &str, component: &str) -> Strin
 
 #[test]
 fn backups_depend_on_the_repository_host() {
-    let project = TestProject::new(&format!("{VALID_INVENTORY}{NAS}\n[backup]\nhost = \"nas\"\n"));
+    let project = TestProject::new(&inventory_with(&format!("{NAS}\n[backup]\nhost = \"nas\"\n")));
     let text = project.run(&["explain", "faults", "--html", "faults.html"]).out;
     let html = std::fs::read_to_string(project.path().join("faults.html")).unwrap();
     for output in [text, html, project.run(&["--json", "explain", "faults"]).out] {
@@ -66,7 +66,7 @@ fn backups_depend_on_the_repository_host() {
     no new backups are taken because PostgreSQL has no primary; existing backups remain in the repository (nas)
     ");
     let bucket = "[backup]\nrepository = \"s3\"\n[s3]\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n";
-    let project = TestProject::new(&format!("{VALID_INVENTORY}{NAS}{bucket}"));
+    let project = TestProject::new(&inventory_with(&format!("{NAS}{bucket}")));
     assert_eq!(
         outcome_without(&project, "nas", "backup"),
         "backups and WAL archiving continue to the S3 bucket"

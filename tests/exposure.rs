@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::cli::TestProject;
 
 const PUBLIC: &str = "203.0.113";
+const OFF: &str = "[firewall]\nenabled = false";
 const CLOSED: &str = "[firewall]\nadmin_from = []\nlan = 'nodes'\n";
 const COOLIFY: &str = "[docker]\n[coolify]\n[[compose]]\nname = 'coolify'\nhost = 'node1'\n\
                        file = 'coolify/compose.yaml.j2'\ndirectories = ['/data/coolify']\n";
@@ -33,22 +34,17 @@ fn rules(project: &TestProject) -> String {
 }
 
 #[test]
-fn exposure_is_a_warning_until_the_inventory_chooses() {
+fn a_public_node_without_the_firewall_gets_a_warning() {
     let ssh_host = "ssh_host = '198.51.100.N'";
     for (network, node_keys, tables, expected) in [
-        (PUBLIC, "", "", "HAC-W490"),
-        (PUBLIC, "", "[firewall]\nenabled = false", "HAC-W490"),
-        (PUBLIC, "", "[firewall]", "HAC-W491 HAC-W492"),
-        (PUBLIC, "", CLOSED, ""),
-        (PUBLIC, "", "[firewall]\nadmin_from = ['0.0.0.0/0']\nlan = 'subnet'", ""),
-        ("172.32.0", "", "", "HAC-W490"),
-        ("100.64.0", "", "", ""),
-        ("10.0.0", "", "[firewall]", ""),
-        ("10.0.0", "ssh_host = 'fd00::N'", "", ""),
-        ("10.0.0", "ssh_host = '2001:db8::N'", "", "HAC-W490"),
-        ("10.0.0", ssh_host, "[wireguard]", "HAC-W490"),
-        ("10.0.0", ssh_host, "[firewall]", "HAC-W491"),
-        ("10.0.0", ssh_host, "[firewall]\nssh_from = ['192.0.2.0/24']", ""),
+        (PUBLIC, "", "", ""),
+        (PUBLIC, "", OFF, "HAC-W490"),
+        (PUBLIC, "roles = ['-firewall']", "", "HAC-W490"),
+        ("172.32.0", "", OFF, "HAC-W490"),
+        ("100.64.0", "", OFF, ""),
+        ("10.0.0", "ssh_host = 'fd00::N'", OFF, ""),
+        ("10.0.0", "ssh_host = '2001:db8::N'", OFF, "HAC-W490"),
+        ("10.0.0", ssh_host, &format!("[wireguard]\n{OFF}"), "HAC-W490"),
     ] {
         let text = cluster(network, node_keys, &format!("{COOLIFY}{tables}"));
         let inventory = inventory::parse("cluster.toml", text.as_bytes()).unwrap();
@@ -60,20 +56,44 @@ fn exposure_is_a_warning_until_the_inventory_chooses() {
 }
 
 #[test]
-fn dashboards_and_apis_follow_ssh_only_without_admin_from() {
+fn only_ssh_is_open_to_anyone_by_default() {
     let services = format!("{COOLIFY}[k3s]\n[monitoring]\n[grafana]\nhosts = ['node1']\n");
-    for (firewall, expected) in
-        [("[firewall]", &[22, 3000, 6001, 6002, 6443, 8000, 9090, 9093][..]), (CLOSED, &[22])]
-    {
-        let project = TestProject::new(&cluster(PUBLIC, "", &format!("{services}{firewall}")));
-        let open = ports(&project).into_iter().filter(|port| port["access"] == "anyone");
-        assert_eq!(open.map(|port| port["port"].as_u64().unwrap()).collect::<Vec<_>>(), expected);
+    for (network, firewall) in [(PUBLIC, ""), (PUBLIC, "[firewall]"), (PUBLIC, CLOSED), ("10.0.0", "")] {
+        let project = TestProject::new(&cluster(network, "", &format!("{services}{firewall}")));
+        // Kubernetes forwards the ports of its services past the firewall.
+        let is_forwarded = |port: &Value| [80, 443, 30000].iter().any(|number| port["port"] == *number);
+        let is_open = |port: &Value| ["anyone", "unfiltered"].iter().any(|access| port["access"] == *access);
+        let open = ports(&project).into_iter().filter(|port| is_open(port) && !is_forwarded(port));
+        assert_eq!(open.map(|port| port["port"].as_u64().unwrap()).collect::<Vec<_>>(), [22], "{firewall}");
         let rules = rules(&project);
-        for unconditional in ["  tcp dport", "  meta l4proto tcp"] {
-            assert_eq!(rules.matches(unconditional).count(), expected.len(), "{rules}");
-        }
-        assert_eq!(rules.contains("203.0.113.0/24"), firewall != CLOSED, "{rules}");
+        assert_eq!(rules.contains("tcp dport != {"), firewall.is_empty(), "{rules}");
+        assert_eq!(rules.contains(&format!("{network}.0/24")), network != PUBLIC, "{rules}");
     }
+}
+
+#[test]
+fn coolify_is_published_only_to_listed_operators() {
+    for (firewall, published) in
+        [("", "\"127.0.0.1:8000:8080"), ("[firewall]\nadmin_from = ['10.0.0.7/32']", "\"8000:8080")]
+    {
+        let project = TestProject::new(&cluster("10.0.0", "", &format!("{COOLIFY}{firewall}")));
+        assert_eq!(project.run(&["secrets", "init"]).code, 0);
+        let file = project.run(&["render", "coolify/compose.yaml.j2", "--on", "node1"]);
+        assert!(file.out.contains(published), "{}{}", file.out, file.err);
+    }
+}
+
+#[test]
+fn a_login_cannot_be_bypassed() {
+    let tables = "[docker]\n[edge]\ncertificate = 'self-signed'\nhosts = ['node2']\n[backup]\nenabled = false\n[[route]]\nname = 'wiki'\n\
+                  names = ['wiki.example.org']\nhosts = ['node1']\nport = 8080\nbasic_auth.ada = 'secret://ada'\n";
+    let rules = rules(&TestProject::new(&cluster("10.0.0", "", tables)));
+    for rule in ["ip saddr { 10.0.0.12 } tcp dport 8080 accept", "proto-dst { 10.0.0.11 . 8080 } reject"] {
+        assert!(rules.contains(rule), "{rules}");
+    }
+    assert!(rules.lines().any(|line| line.contains("tcp dport != {") && line.contains(" 8080,")), "{rules}");
+    let unfiltered = TestProject::new(&cluster("10.0.0", "", &format!("{tables}{OFF}"))).run(&["validate"]);
+    assert!(unfiltered.code != 0 && unfiltered.err.contains("can bypass this login"), "{}", unfiltered.err);
 }
 
 #[test]
@@ -122,7 +142,7 @@ fn published_and_opened_ports_are_listed() {
 
 #[test]
 fn without_a_firewall_no_port_is_shown_as_restricted() {
-    let ports = ports(&TestProject::new(&cluster(PUBLIC, "", "")));
+    let ports = ports(&TestProject::new(&cluster(PUBLIC, "", OFF)));
     assert_eq!(ports[0]["access"], "unfiltered");
     assert!(ports.iter().all(|port| port["access"] == "unfiltered" || port["access"] == "loopback"));
 }

@@ -2,7 +2,7 @@
 
 use hacluster::inventory;
 
-use super::cli::{TestProject, VALID_INVENTORY};
+use super::cli::{TestProject, inventory_with};
 
 /// Returns the three-node inventory with one more line for each node, followed by `tables`.
 fn with_lines(lines: [&str; 3], tables: &str) -> String {
@@ -10,7 +10,7 @@ fn with_lines(lines: [&str; 3], tables: &str) -> String {
         let name = format!("name = \"node{number}\"\n");
         text.replace(&name, &format!("{name}{line}\n"))
     };
-    (1..).zip(lines).fold(VALID_INVENTORY.to_owned(), add) + tables
+    (1..).zip(lines).fold(inventory_with(tables), add)
 }
 
 /// Returns the warnings about failure domains, one per line.

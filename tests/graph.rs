@@ -36,6 +36,7 @@ fn component_graph_renders_in_every_format() {
     let expected = [
         "base etcd",
         "pki etcd",
+        "firewall etcd",
         "base postgres",
         "pki postgres",
         "etcd patroni",
@@ -60,7 +61,7 @@ fn component_graph_renders_in_every_format() {
     let mermaid = render("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 nodes, "), "{mermaid}");
     let svg = render("svg");
-    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (15, 21), "{svg}");
+    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (16, 22), "{svg}");
 }
 
 #[test]
@@ -69,10 +70,10 @@ fn topology_shows_sites_roles_vips_and_replication() {
     let render = |format: &str| project.run(&["graph", "--topology", "--format", format]).out;
     insta::assert_snapshot!(render("mermaid"), @r#"
     flowchart TB
-      n0["node1<br>192.168.15.101<br>etcd, postgres, patroni<br>keepalived, recorder"]
-      n1["node2<br>192.168.15.102<br>etcd, postgres, patroni<br>keepalived, recorder"]
+      n0["node1<br>192.168.15.101<br>firewall, etcd, postgres<br>patroni, keepalived, recorder"]
+      n1["node2<br>192.168.15.102<br>firewall, etcd, postgres<br>patroni, keepalived, recorder"]
       subgraph s1["site office"]
-        n2["office1<br>10.20.0.11<br>etcd, postgres, patroni<br>recorder"]
+        n2["office1<br>10.20.0.11<br>firewall, etcd, postgres<br>patroni, recorder"]
       end
       l0(["VIP 192.168.15.200<br>follows the primary"])
       l0 -.-|"can hold"| n0

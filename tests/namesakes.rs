@@ -13,7 +13,7 @@ use hacluster::playbook;
 use hacluster::playbook::expand::{Resource, expand};
 use hacluster::playbook::render::Renderer;
 
-use crate::cli::{TestProject, VALID_INVENTORY};
+use crate::cli::{TestProject, VALID_INVENTORY, inventory_with};
 use crate::overrides::{codes, problems, write};
 use crate::tier::sample;
 
@@ -47,8 +47,11 @@ fn new_names() -> Vec<String> {
     let tables = catalog.schema().keys("").iter().map(|key| key.name).chain(catalog.roles());
     let names: BTreeSet<String> = playbooks.chain(tables.map(str::to_owned)).collect();
     let is_old = |name: &str| RESERVED.split_whitespace().any(|old| old == name);
-    // The built-in recorder is on by default, and gives way to a namesake.
-    let names: Vec<String> = names.into_iter().filter(|name| !is_old(name) && name != "recorder").collect();
+    // These two are on without their tables, and give way to a namesake.
+    let names: Vec<String> = names
+        .into_iter()
+        .filter(|name| !is_old(name) && !["recorder", "data_backup"].contains(&name.as_str()))
+        .collect();
     assert!(names.len() > 50 && names.iter().any(|name| name == "metrics_gateway"), "{names:?}");
     names
 }
@@ -89,7 +92,7 @@ file = {{ path = "/etc/own-{name}", content = "{{{{ {name}.port }}}} {{{{ comput
 
 /// Returns a project with a custom playbook for each name. A name with a hyphen cannot have a table.
 fn project(tables: &str, names: &[String], has_tables: bool, suffix: &str) -> TestProject {
-    let (project, mut inventory) = (TestProject::new(""), format!("{VALID_INVENTORY}{tables}"));
+    let (project, mut inventory) = (TestProject::new(""), inventory_with(tables));
     for (index, name) in names.iter().map(|name| format!("{name}{suffix}")).enumerate() {
         let (port, has_table) = (20_000 + index, has_tables && !name.contains('-'));
         if has_table {

@@ -66,7 +66,7 @@ pub(crate) fn assert_toml_blocks_parse(pages: impl IntoIterator<Item = (String, 
         fenced_blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b))
     };
     let blocks: Vec<(String, String)> = pages.into_iter().flat_map(of_page).collect();
-    assert_ne!(blocks, [] as [(std::string::String, std::string::String); 0]);
+    assert_ne!(blocks, []);
     for (name, block) in blocks {
         assert_toml_block_parses(&name, &block, &first);
     }

@@ -38,6 +38,17 @@ fn an_open_choice_stops_changes_but_not_other_commands() {
     }
 }
 
+#[test]
+fn a_database_needs_a_decision_on_backups() {
+    let open = VALID_INVENTORY.replace("backup.enabled = false", "");
+    assert!(is_refused(&TestProject::new(&open), "validate", "HAC-E463"));
+    assert!(!is_refused(
+        &TestProject::new(&format!("{open}[backup]\nhost = 'node3'")),
+        "validate",
+        "HAC-E463"
+    ));
+}
+
 fn git(project: &TestProject, arguments: &str) -> String {
     let output = Command::new("git").current_dir(project.path()).args(arguments.split(' ')).output().unwrap();
     assert!(output.status.success(), "{output:?}");

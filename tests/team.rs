@@ -51,6 +51,8 @@ fn the_example_environments_are_valid() {
         let file = format!("{ROOT}/docs/examples/gitops/{name}.toml");
         let inventory = inventory::load(Path::new(&file), Catalog::built_in()).unwrap();
         assert_eq!((inventory.postgres.synchronous, inventory.postgres.user.len()), (true, 1));
-        assert_eq!(inventory.warnings(), []);
+        assert!(
+            inventory.warnings().iter().chain(inventory.open_choices()).all(|one| one.code == "HAC-W101")
+        );
     }
 }

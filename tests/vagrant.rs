@@ -80,7 +80,7 @@ fn the_layout_of_the_inventory_does_not_matter() {
     let directory = tempfile::tempdir().unwrap();
     let (path, text) = (
         directory.path().join("cluster.toml"),
-        "node = [{ address = '10.1.0.5', name = 'a' }]\n\
+        "backup.enabled = false\nnode = [{ address = '10.1.0.5', name = 'a' }]\n\
         cluster = { name = 'one', ha = false }\nnetwork.subnet = '10.1.0.0/24'\n[postgres]\n",
     );
     fs::write(&path, text).unwrap();

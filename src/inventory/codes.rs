@@ -394,14 +394,6 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W330", "A mail receiver logs in without TLS, which Alertmanager refuses for most servers."),
     ("HAC-E239", "A playbook's `[[dashboard]]` table is invalid."),
     ("HAC-W490", "A node has a public address and no firewall, so anyone can connect to its services."),
-    (
-        "HAC-W491",
-        "A node has a public address, and its dashboards or administrative APIs are open to anyone. Set `firewall.admin_from`.",
-    ),
-    (
-        "HAC-W492",
-        "The firewall admits a whole public subnet, which other customers of the provider may share. Set `firewall.lan`.",
-    ),
     ("HAC-E340", "A playbook's `[[data]]` table is invalid."),
     (
         "HAC-E341",

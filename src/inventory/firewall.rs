@@ -17,15 +17,17 @@ choice! {
 }
 
 table! {
-    /// `[firewall]`: traffic that is not explicitly allowed is dropped.
+    /// `[firewall]`: the ports of hacluster's services admit only their clients, also without this table.
     Firewall {
-        /// enable the component; true if the table is present
+        /// filter incoming traffic; true even without the table
         enabled: Switch;
+        /// also drop traffic to ports that hacluster does not manage; true if the table is present
+        drop_other_ports: bool = false;
         /// networks that may connect over SSH; any by default, to avoid locking you out
         ssh_from: Vec<Cidr>;
-        /// networks that may reach dashboards and administrative APIs; `ssh_from` by default, and none if empty
+        /// networks that may reach dashboards and administrative APIs; by default `ssh_from` unless that is any, otherwise a private LAN
         admin_from: Option<Vec<Cidr>>;
-        /// machines that count as the LAN: the whole "subnet" (default), or only the "nodes" if others share it
+        /// machines that count as the LAN: the whole "subnet", or only the "nodes", which is the default in a public subnet
         lan: LanScope = LanScope::Subnet;
         /// networks that may reach every port, such as a management VPN
         trust: Vec<Cidr>;
@@ -33,13 +35,6 @@ table! {
         allow: Vec<FirewallAllow>;
         /// ports of managed services to close to the rest of the LAN
         restrict: Vec<FirewallRestrict>;
-    }
-}
-
-impl Firewall {
-    /// Returns the networks that may reach dashboards and administrative APIs.
-    pub(crate) fn admin_sources(&self) -> &[Cidr] {
-        self.admin_from.as_ref().unwrap_or(&self.ssh_from)
     }
 }
 

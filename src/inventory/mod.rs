@@ -78,7 +78,7 @@ pub use codes::{codes, explain};
 pub use component::{Component, components};
 pub use context::template_variables;
 pub use declaration::{Declaration, Setting};
-pub use draft::{InventoryDraft, Machine};
+pub use draft::{COMPONENTS, InventoryDraft, Machine, OverlaySeat, Receiver, Services};
 pub use drift::{Drift, KnownDrift};
 pub use edit::node_block;
 pub use failure_domain::{DOMAIN_KINDS, FailureDomain};

@@ -90,6 +90,12 @@ pub(crate) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, V
             Some(restriction) => restricted_sources(tables, hosts, row, restriction),
             None => row.from.iter().flat_map(|who| networks(tables, hosts, *who)).collect(),
         };
+        // Without an edge, clients have no other way to an application.
+        let is_entrance =
+            matches!(row.number, Number::Application) && !hosts.iter().any(|host| host.has("edge"));
+        if is_entrance && !tables.firewall.drop_other_ports {
+            all.extend(networks(tables, hosts, AllowedClients::Lan));
+        }
         all.extend(region_sources(tables, row.name));
         all.sort();
         all.dedup();
@@ -126,6 +132,17 @@ impl FirewallRestrict {
 }
 
 impl Tables {
+    /// Returns the networks that may reach dashboards and administrative APIs.
+    pub(crate) fn admin_sources(&self) -> Vec<Cidr> {
+        let firewall = &self.firewall;
+        match &firewall.admin_from {
+            Some(listed) => listed.clone(),
+            None if firewall.ssh_from.iter().all(|network| network.prefix() > 0) => firewall.ssh_from.clone(),
+            None if firewall.lan == LanScope::Nodes => Vec::new(),
+            None => self.lans().map(|lan| lan.subnet).filter(|subnet| subnet.is_private()).collect(),
+        }
+    }
+
     /// Returns the `[[firewall.restrict]]` table that applies to a port.
     pub(crate) fn restriction(&self, row: &PortRule) -> Option<&FirewallRestrict> {
         let number = self.number(row).filter(|_| self.firewall.enabled.on() && row.can_be_restricted())?;
@@ -182,7 +199,7 @@ impl AllowedClients {
         match self {
             Self::Role(_) => Vec::new(),
             Self::SshUsers => with_overlay(&tables.firewall.ssh_from),
-            Self::Operators => with_overlay(tables.firewall.admin_sources()),
+            Self::Operators => with_overlay(&tables.admin_sources()),
             Self::Clients => {
                 let rules = tables.postgres.hba.iter().filter(|rule| &*rule.method != "reject");
                 rules.filter_map(|rule| rule.address).chain(tables.postgres.allow.clone()).collect()

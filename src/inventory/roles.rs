@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn roles_follow_components_unless_overridden() {
         let hosts = read("").hosts();
-        let database = ["base", "pki", "etcd", "postgres", "patroni", "keepalived"];
+        let database = ["base", "firewall", "pki", "etcd", "postgres", "patroni", "keepalived"];
         let with = |more: &[&'static str]| [&database[..], more].concat();
         assert_eq!(hosts[0].roles, with(&["k3s_node", "k3s", "recorder", "redis"]));
         assert_eq!(hosts[1].roles, with(&["recorder", "redis"]));

@@ -20,7 +20,7 @@ use super::value::address::Cidr;
 use crate::inventory::product::app_files::AppFile;
 use crate::inventory::product::built_image::add_provisional_images;
 use crate::inventory::product::defaults::{
-    admit_containers, container_network, isolate_applications, record_history, resolve,
+    admit_containers, container_network, implied_components, isolate_applications, resolve,
 };
 use crate::inventory::product::tables::BuiltIn;
 
@@ -101,8 +101,12 @@ impl Tables {
             .map(|component| (component.name, component.read(table.get(component.name), &known, reader)));
         let (custom, mut declared): (BTreeMap<_, _>, BTreeMap<_, _>) =
             declared.partition(|(name, _)| catalog.is_taken(name));
-        if catalog.namesakes().iter().all(|namesake| namesake.name != "recorder") {
-            record_history(&built_in, declared.get_mut("recorder"), &reader.spans);
+        for name in implied_components(&built_in, &declared) {
+            let is_free =
+                !reader.spans.contains_key(name) && catalog.namesakes().iter().all(|one| one.name != name);
+            if let Some(table) = declared.get_mut(name).filter(|_| is_free) {
+                table["enabled"] = true.into();
+            }
         }
         declared.extend(catalog.hidden.iter().map(|hidden| (hidden.name, hidden.read(None, &known, reader))));
         add_provisional_images(declared.get_mut("app"));

@@ -362,6 +362,7 @@ class App:
         needed = [other.needed() for other in others if (CONFIG / f"{other.name}.json").exists()]
         for image in (self.history.fetched() | self.history.needed()).difference(*needed):
             capture("sh", "-c", 'docker image rm -- "$1"', "sh", image)  # Docker may be gone too.
+        capture("sh", "-c", 'docker network prune --force --filter "label=hacluster.app=$1"', "sh", self.name)
         capture("rm", "-rf", self.state, self.runtime)
 
     def is_healthy(self) -> bool:
@@ -386,10 +387,19 @@ class App:
         capture("docker", "rm", "--force", "--volumes", self.container(slot))
         publish = [f"--publish={SLOTS[slot]}:{settings['node_port']}:{settings['port']}"]
         options = [] if settings["worker"] else publish
+        if settings.get("has_login"):
+            options.append(f"--network={self.own_network(settings['node_port'])}")
         # The child stays in the unit, so systemd ends it together with the container.
         if settings.get("liveness") and os.fork() == 0:
             return self.watch_liveness(slot, settings)
         os.execvp("docker", docker_run(self.container(slot), settings, options, settings["command"]))
+
+    def own_network(self, port: int) -> str:
+        """Returns a network without other containers, which could bypass the login. The firewall knows its bridge."""
+        name, labels = f"hacluster-login-{port}", [f"--label=hacluster.app={self.name}"]
+        # This fails if the network exists. After any other failure, the container does not start.
+        capture("docker", "network", "create", *labels, f"--opt=com.docker.network.bridge.name=br-login{port}", name)
+        return name
 
     def watch_liveness(self, slot: str, settings: Settings) -> None:
         """Kills the slot's container if it hangs while it receives requests. systemd then starts another."""

@@ -7,7 +7,7 @@ use hacluster::inventory;
 
 use super::cases;
 use super::fix::{apply, edits};
-use crate::cli::VALID_INVENTORY;
+use crate::cli::{VALID_INVENTORY, inventory_with};
 
 /// The limit on rounds of applying hints, which is more than any case needs. Without a limit, hints
 /// that undo each other would loop forever.
@@ -76,7 +76,7 @@ fn hints_keep_what_the_user_meant() {
         ("[redis]\nhosts = [\"192.168.15.103\"]\n", "hosts = [\"node3\"]"),
         ("[Redis]\nMaxmemory_Policy = \"NoEviction\"\n", "[redis]\nmaxmemory_policy = \"noeviction\""),
     ] {
-        let (text, left) = follow_hints(errors(format!("{VALID_INVENTORY}{wrong}").as_bytes())).unwrap();
+        let (text, left) = follow_hints(errors(inventory_with(wrong).as_bytes())).unwrap();
         assert!(left.is_empty() && text.contains(right), "{text}");
     }
 }
@@ -85,7 +85,7 @@ fn hints_keep_what_the_user_meant() {
 fn messages_name_the_cause() {
     let texts = [
         VALID_INVENTORY.replace("\"cold\"", "\"冷藏\""),
-        format!("{VALID_INVENTORY}[backup]\nhost = \"node1\"\nschedule = \"Sun 02:00\"\n"),
+        inventory_with("[backup]\nhost = \"node1\"\nschedule = \"Sun 02:00\"\n"),
         format!("{VALID_INVENTORY}mode = \"session\"\n"),
         format!("{VALID_INVENTORY}maxmemory = \"1gb\"\n"),
         format!("{VALID_INVENTORY}[postgresql]\nport = 5440\n"),
@@ -97,7 +97,7 @@ fn messages_name_the_cause() {
         format!("{error}\n  {}\n", error.help.as_deref().unwrap())
     };
     insta::assert_snapshot!(texts.iter().map(shown).collect::<String>(), @r#"
-    cluster.toml:2:8: error[HAC-E030]: `cluster.name` is "冷藏": character 1, `冷`, is not allowed
+    cluster.toml:3:8: error[HAC-E030]: `cluster.name` is "冷藏": character 1, `冷`, is not allowed
       allowed characters: a-z, 0-9 and -
     cluster.toml:31:1: error[HAC-E010]: unknown key `schedule` in [backup]
       did you mean `full`?
@@ -107,9 +107,9 @@ fn messages_name_the_cause() {
       remove the key, or use a valid one: enabled, hosts, version, port, database, owner, password, tls_san, metrics_port, parameters
     cluster.toml:29:2: error[HAC-E010]: unknown table `postgresql`
       move its keys to [postgres] and remove this header
-    cluster.toml:2:26: error[HAC-E017]: "w101" is not the code of a warning
+    cluster.toml:3:26: error[HAC-E017]: "w101" is not the code of a warning
       write "HAC-W101"
-    cluster.toml:2:26: error[HAC-E017]: "HAC-E010" is not the code of a warning
+    cluster.toml:3:26: error[HAC-E017]: "HAC-E010" is not the code of a warning
       remove the code from `acknowledged_warnings`; errors cannot be acknowledged and must be corrected
     "#);
 }

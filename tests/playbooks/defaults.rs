@@ -6,6 +6,8 @@ use serde_json::json;
 
 use super::Cluster;
 
+const BACKUP: &str = "[backup]\nhost = 'n2'\n";
+
 /// Returns the shortest inventory with these nodes: `m` is a member, `x` one without a vote, and `w` a witness.
 fn shortest(nodes: &str, rest: &str) -> Inventory {
     let node = |(at, kind)| {
@@ -72,6 +74,13 @@ fn protections_need_no_key_and_can_be_turned_off() {
         ("n0/command:software-watchdog", "", "watchdog = 'automatic'"),
         ("n0/unit:hacluster-recorder.service", "", "[recorder]\nenabled = false"),
         ("cluster/postgres_extension:postgres/pg_stat_statements", "", "tuning = 'off'"),
+        ("n0/unit:hacluster-firewall.service", "", "[firewall]\nenabled = false"),
+        ("n1/file:/etc/pgbackrest/test", BACKUP, &format!("{BACKUP}restore_tests = false")),
+        (
+            "n2/package:rclone",
+            &with_app("", BACKUP),
+            &with_app("", &format!("{BACKUP}[data_backup]\nenabled = false")),
+        ),
         (rotation, &with_app("", ""), &with_app("gradual_rotation = false", "")),
         (rotation, &with_app("", ""), &with_app("", "secrets.PASSWORD = 'secret://postgres-web'")),
     ] {

@@ -22,7 +22,7 @@ fn only_the_chosen_store_is_experimental() {
     let resources: Vec<_> = cluster.resources.iter().collect();
     let names = |resources| experimental_programs(&cluster.playbooks, resources, &cluster.renderer).unwrap();
     assert_eq!(names(&resources), ["Loki", "Proxmox VE"]);
-    assert_eq!(names(&[]), [] as [&str; 0]);
+    assert_eq!(names(&[]), [""; 0]);
 }
 
 #[test]

@@ -23,7 +23,7 @@ create_project() {
         'file = { path = "/etc/example.conf", content = "gateway = {{ network.gateway }}\n", mode = "0600" }' >playbooks/base.toml
     printf '%s\n' '[cluster]' 'name = "team"' 'ha = false' 'acknowledged_warnings = ["HAC-W490"]' \
         '[network]' 'subnet = "192.0.2.0/24"' 'gateway = "192.0.2.1"' \
-        '[etcd]' 'enabled = false' '[postgres]' 'enabled = false' \
+        '[firewall]' 'enabled = false' '[etcd]' 'enabled = false' '[postgres]' 'enabled = false' \
         '[[node]]' 'name = "node1"' 'address = "192.0.2.11"' 'ssh_host = "127.0.0.1"' \
         '[ssh]' 'known_hosts = "known_hosts"' 'connect_timeout = "60s"' >cluster.toml
     local marker

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::inventory::check::access::{admitted_sources, anyone};
 use crate::inventory::check::ports::NODE_PORTS;
-use crate::inventory::ports::{ports_of_row, reach};
+use crate::inventory::ports::{ports, ports_of_row, reach};
 use crate::inventory::product::overlay::{ManagementOverlay, Overlay};
 use crate::inventory::product::port_map::is_loopback_only;
 use crate::inventory::{Cidr, Host, Inventory};
@@ -68,7 +68,14 @@ impl Listener {
 
     /// Applies the firewall of `host`. `managed` holds the sources that the port map gives to the port.
     fn behind_firewall(self, inventory: &Inventory, host: &Host, managed: &[String]) -> Self {
-        if !host.has("firewall") {
+        let is_own = || {
+            ports(inventory, host)
+                .iter()
+                .any(|own| (own.number, own.protocol) == (self.port, &*self.protocol))
+        };
+        if !host.has("firewall")
+            || !(inventory.firewall.drop_other_ports || self.protocol == "vrrp" || is_own())
+        {
             return self;
         }
         let all =
@@ -217,6 +224,8 @@ fn text(cluster: &Cluster, rows: &[Row<'_>]) -> String {
     let mut text = format_table(&headings, &rows.iter().map(cells).collect::<Vec<_>>());
     if !cluster.inventory.firewall.enabled.on() {
         text += "\nThe firewall is off, so any machine with a route to a node can connect.\n";
+    } else if !cluster.inventory.firewall.drop_other_ports {
+        text += "\nThe firewall filters only the ports of hacluster's own services.\n";
     } else if let Some(overlay) = Overlay::declared(&cluster.inventory) {
         let management = ManagementOverlay::of(&cluster.inventory);
         let subnet = management.map_or(cluster.inventory.network.subnet, |management| management.subnet);

@@ -6,15 +6,15 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::cmd::hosts::args::{TrustArgs, fingerprint};
+use crate::inventory::COMPONENTS;
 use crate::secrets::age::check_recipient;
 
 /// Inspect your nodes and generate a cluster.toml.
 ///
 /// Shows the SSH host keys and trusts those that you confirm. It then gathers facts from the nodes,
-/// finds a free address for the VIP, and writes the inventory. Nothing changes on any node. Run `plan`
-/// next to see what `apply` would do.
-///
-/// If a node has a public IPv4 address, the inventory enables the firewall.
+/// finds free addresses for the VIPs, and writes an inventory with backups, a pooler and the firewall.
+/// Nodes in different subnets get an overlay network. Nothing changes on any node. Run `plan` next to
+/// see what `apply` would do.
 #[derive(Debug, Default, Args)]
 pub(crate) struct InitArgs {
     /// IPv4 addresses of the nodes, usually three; prompted for if omitted.
@@ -28,6 +28,26 @@ pub(crate) struct InitArgs {
     /// Add a NAS that runs Debian as an additional member.
     #[arg(long, value_name = "ADDRESS", conflicts_with = "witness")]
     pub(crate) nas: Option<Ipv4Addr>,
+    /// Add a member that hacluster creates on this TrueNAS SCALE system.
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["witness", "nas"])]
+    pub(crate) truenas: Option<Ipv4Addr>,
+    /// Add these components, and those that they need.
+    #[arg(long, value_name = "COMPONENT,...", value_delimiter = ',', value_parser = COMPONENTS)]
+    pub(crate) with: Vec<String>,
+    /// Serve an example application at this host name.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) hostname: Option<String>,
+    /// Add monitoring, with alerts to this email address or URL; prompted for if omitted.
+    ///
+    /// The URL is that of an ntfy topic, a Slack webhook or another webhook. It is stored with the
+    /// secrets. An empty value means no monitoring.
+    #[arg(long, value_name = "ADDRESS|URL")]
+    pub(crate) alerts: Option<String>,
+    /// Send alerts through this mail server.
+    ///
+    /// With a user, the password is prompted for, or read from standard input.
+    #[arg(long, value_name = "[USER@]HOST[:PORT]", requires = "alerts")]
+    pub(crate) smtp: Option<String>,
     /// Set the cluster name [default: the name of the directory].
     #[arg(long)]
     pub(crate) name: Option<String>,

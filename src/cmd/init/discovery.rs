@@ -1,5 +1,5 @@
-//! Read-only discovery for `init`: the machines' network, an existing Patroni cluster, and a free
-//! address for the VIP.
+//! Read-only discovery for `init`: the machines' network, an existing Patroni cluster, and free
+//! addresses for the VIPs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -12,7 +12,7 @@ use crate::facts::release::OsRelease;
 use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
 use crate::inventory::product::postgres::existing::ExistingSettings;
 use crate::inventory::value::address::is_public;
-use crate::inventory::{Cidr, InventoryDraft};
+use crate::inventory::{Cidr, InventoryDraft, Machine, OverlaySeat};
 use crate::pipeline::preflight::public_addresses::public_address;
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
@@ -20,6 +20,8 @@ use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 
 const NETWORK_PROBE: &str = "ip -o -4 addr show; ip -4 route show";
+/// Prints the sockets that other machines can reach, except those of the base system.
+const SERVICES_PROBE: &str = r#"ss -Hltunp | grep -Ev ' (127[.][0-9.]+|\[::1\])[:%]|"(sshd|systemd[^"]*|dhclient|dhcpcd|chronyd|ntpd|avahi-daemon)"' || :"#;
 /// The last octets that are tried first for the VIP, because DHCP servers rarely assign them.
 const PREFERRED_OCTETS: std::ops::RangeInclusive<u8> = 200..=209;
 /// The number of candidate addresses that are probed.
@@ -42,8 +44,10 @@ pub(crate) fn discover(
     draft: &mut InventoryDraft,
 ) -> Result<BTreeMap<String, Facts>, Failure> {
     let names = workspace.host_names();
-    let needs =
-        Needs { queries: [NETWORK_PROBE.to_owned(), discovery::probe_script()].into(), ..Needs::default() };
+    let needs = Needs {
+        queries: [NETWORK_PROBE.to_owned(), SERVICES_PROBE.to_owned(), discovery::probe_script()].into(),
+        ..Needs::default()
+    };
     let reporter = Reporter::for_read_only(ui);
     block_on(async {
         let reached = connect::connect_probers(workspace, &names, &reporter).await?;
@@ -53,22 +57,69 @@ pub(crate) fn discover(
                 Failure::new(Reason::Unreachable, "cannot probe all nodes: the inventory was not written");
             return Err(failure.hint(failed_host.why.clone()));
         }
-        let network = record_network(draft, &observed.facts)?;
         draft.found = find_existing_primary(&observed.facts)?;
+        let network = record_network(draft, &observed.facts)?;
+        draft.has_other_services =
+            observed.facts.values().any(|facts| !output_of(facts, SERVICES_PROBE).trim().is_empty());
         draft.has_public_address =
             observed.facts.values().any(|facts| public_address(&facts.identity).is_some());
         // The provider assigns the addresses of such a network, so an unused address is not available.
-        if network.is_routed || is_public(network.subnet.network()) {
-            return Ok(observed.facts);
+        if draft.has_overlay() || network.is_routed || is_public(network.subnet.network()) {
+            return assign_addresses(draft, Vec::new()).map(|()| observed.facts);
         }
         let candidates = vip_candidates(draft, &observed.facts);
         let addresses = candidates.iter().map(ToString::to_string).collect();
         let lan = Some(LanNeeds { interface: network.interface, addresses });
         let lan_needs = Needs { lan, ..Needs::default() }.on(&names[..1]);
         let scan = probe_all(&reached.ok, &lan_needs, &reporter).await.ok.remove(names[0]);
-        draft.vip = first_unused_address(&candidates, scan.and_then(|facts| facts.lan));
+        assign_addresses(draft, unused_addresses(&candidates, scan.and_then(|facts| facts.lan)))?;
         Ok(observed.facts)
     })?
+}
+
+fn output_of<'f>(facts: &'f Facts, query: &str) -> &'f str {
+    facts.query_outputs.get(query).and_then(Fact::present).map_or("", String::as_str)
+}
+
+/// Gives the last `free` address to the member on TrueNAS, and the others to the VIPs.
+fn assign_addresses(draft: &mut InventoryDraft, mut free: Vec<Ipv4Addr>) -> Result<(), Failure> {
+    let guest = draft.truenas.map(|_| free.pop());
+    draft.free_addresses = free;
+    draft.nas = guest.flatten().map(|address| Machine::new("nas", address)).or(draft.nas.take());
+    let services = &draft.services;
+    let needs_entrance = services.has("dns") || (services.has("k3s") && services.hostname.is_some());
+    let has_entrance = draft.vips().any(|(key, _)| ["edge", "ingress"].contains(&key));
+    if guest == Some(None) || (needs_entrance && !has_entrance) {
+        let message = "TrueNAS, local DNS and the ingress need a VIP or another free address in a LAN: the inventory was not written";
+        return Err(
+            Failure::new(Reason::Usage, message).hint("leave them out; `--with edge` needs no such address")
+        );
+    }
+    Ok(())
+}
+
+/// Gives each machine an address in a subnet that none of them has a route to. Machines in one subnet form a site.
+fn add_overlay(
+    draft: &mut InventoryDraft,
+    networks: &[HostInfo],
+    facts: &BTreeMap<String, Facts>,
+) -> Option<()> {
+    let routes = facts.values().flat_map(|facts| output_of(facts, NETWORK_PROBE).lines());
+    let used: Vec<Cidr> = routes.filter_map(|line| Cidr::parse(line.split(' ').next()?).ok()).collect();
+    let candidates = [[10, 90, 0], [172, 29, 90], [192, 168, 190]]
+        .map(|[a, b, c]| Cidr::new(Ipv4Addr::new(a, b, c, 0), 24));
+    let is_free = |subnet: &Cidr| used.iter().all(|other| other.range().overlap(subnet.range()).is_none());
+    (draft.subnet, draft.gateway) = (candidates.into_iter().find(is_free)?, None);
+    let mut sites: Vec<Cidr> = Vec::new();
+    for ((machine, network), number) in
+        draft.machines.iter_mut().chain(&mut draft.witness).zip(networks).zip(1..)
+    {
+        sites.extend((!sites.contains(&network.subnet)).then_some(network.subnet));
+        let site = sites.iter().position(|subnet| *subnet == network.subnet)? + 1;
+        let address = Ipv4Addr::from_bits(draft.subnet.network().to_bits() + number);
+        machine.overlay = Some(OverlaySeat { address, site });
+    }
+    Some(())
 }
 
 /// Records the shared subnet, the gateway and the default PostgreSQL version in `draft`, and
@@ -76,10 +127,7 @@ pub(crate) fn discover(
 fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -> Result<HostInfo, Failure> {
     let mut networks = Vec::new();
     for machine in draft.all() {
-        let output = facts
-            .get(&machine.name)
-            .and_then(|facts| facts.query_outputs.get(NETWORK_PROBE))
-            .and_then(Fact::present);
+        let output = facts.get(&machine.name).map(|facts| output_of(facts, NETWORK_PROBE));
         let network = output.and_then(|text| HostInfo::parse(text, machine.address)).ok_or_else(|| {
             let message = format!(
                 "no interface on {0} has the address {0}: the inventory was not written",
@@ -90,20 +138,20 @@ fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -
         })?;
         networks.push(network);
     }
-    let network = networks.remove(0);
-    if let Some(other) = networks.iter().find(|other| other.subnet != network.subnet) {
-        let message = format!(
-            "the nodes are in different subnets ({}, {}): the inventory was not written",
-            network.subnet, other.subnet
-        );
-        let hint = if is_public(network.subnet.network()) {
-            "pass the nodes' addresses in a private network, or write the inventory manually with [wireguard] and [firewall]"
-        } else {
-            "a VIP requires a single LAN; for nodes in several LANs, write the inventory manually with [[site]]"
-        };
-        return Err(Failure::new(Reason::Usage, message).hint(hint));
-    }
+    let network = networks[0].clone();
     (draft.subnet, draft.gateway) = (network.subnet, network.gateway);
+    if let Some(other) = networks.iter().find(|other| other.subnet != network.subnet) {
+        // An overlay excludes a NAS, and would change the addresses of an existing cluster.
+        let is_possible = draft.nas.is_none() && draft.truenas.is_none() && draft.found.is_none();
+        if !is_possible || add_overlay(draft, &networks, facts).is_none() {
+            let message = format!(
+                "the nodes are in different subnets ({}, {}): the inventory was not written",
+                network.subnet, other.subnet
+            );
+            return Err(Failure::new(Reason::Usage, message)
+                .hint("write the inventory manually, with [[site]] or [wireguard]"));
+        }
+    }
     let first = facts.get(&draft.machines[0].name);
     let release = first.and_then(|facts| OsRelease::of(&facts.identity));
     draft.postgres = release.map_or(draft.postgres, |release| release.postgres);
@@ -175,8 +223,13 @@ fn routed_subnet(output: &str, interface: &str, address: Ipv4Addr) -> Option<Cid
 /// holds, even temporarily.
 fn vip_candidates(draft: &InventoryDraft, facts: &BTreeMap<String, Facts>) -> Vec<Ipv4Addr> {
     let (first, last) = (draft.subnet.network(), draft.subnet.broadcast());
-    let taken: BTreeSet<Ipv4Addr> =
-        draft.all().map(|machine| machine.address).chain(draft.gateway).chain([first, last]).collect();
+    let taken: BTreeSet<Ipv4Addr> = draft
+        .all()
+        .map(|machine| machine.address)
+        .chain(draft.gateway)
+        .chain(draft.truenas)
+        .chain([first, last])
+        .collect();
     let [a, b, c, _] = last.octets();
     let preferred = PREFERRED_OCTETS.map(|number| Ipv4Addr::new(a, b, c, number));
     let below = (1..=64).filter_map(|down| u32::from(last).checked_sub(down)).map(Ipv4Addr::from);
@@ -190,14 +243,18 @@ fn vip_candidates(draft: &InventoryDraft, facts: &BTreeMap<String, Facts>) -> Ve
     preferred.chain(below).filter(is_available).take(MAX_CANDIDATES).collect()
 }
 
-/// Returns the first candidate VIP that is free: no machine on the LAN has the address, and no VRRP router
-/// uses its last octet as an ID. Without a LAN scan, returns the first candidate.
-fn first_unused_address(candidates: &[Ipv4Addr], scan: Option<Fact<LanFact>>) -> Option<Ipv4Addr> {
-    let Some(Fact::Present(lan)) = scan else { return candidates.first().copied() };
+/// Returns the candidates that are free: no machine on the LAN has the address, and no VRRP router uses its last
+/// octet as an ID. Without a LAN scan, returns all of them.
+fn unused_addresses(candidates: &[Ipv4Addr], scan: Option<Fact<LanFact>>) -> Vec<Ipv4Addr> {
+    let Some(Fact::Present(lan)) = scan else { return candidates.to_vec() };
     let is_in_use = |address: &Ipv4Addr| lan.owners.iter().any(|(owned, _)| *owned == address.to_string());
     let is_router_id_in_use =
         |address: &Ipv4Addr| lan.routers.iter().any(|router| router.id == u32::from(address.octets()[3]));
-    candidates.iter().find(|address| !is_in_use(address) && !is_router_id_in_use(address)).copied()
+    candidates
+        .iter()
+        .filter(|address| !is_in_use(address) && !is_router_id_in_use(address))
+        .copied()
+        .collect()
 }
 
 #[cfg(test)]
@@ -243,8 +300,8 @@ mod tests {
             Some(Fact::Present(LanFact { owners, routers: vec![router] }))
         };
         let all = [200, 201, 202].map(address);
-        assert_eq!(first_unused_address(&all, scan(200, 201)), Some(address(202)));
-        assert_eq!(first_unused_address(&all[..1], scan(200, 9)), None);
-        assert_eq!(first_unused_address(&all, None), Some(address(200)));
+        assert_eq!(unused_addresses(&all, scan(200, 201)), [address(202)]);
+        assert_eq!(unused_addresses(&all, scan(200, 9)), all[1..]);
+        assert_eq!(unused_addresses(&all, None), all);
     }
 }

@@ -3,6 +3,7 @@
 
 pub(crate) mod discovery;
 pub(crate) mod args;
+mod questions;
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -19,13 +20,14 @@ use crate::base::replace::parent_dir;
 use crate::cmd::init::args::InitArgs;
 use crate::facts::Facts;
 use crate::inventory::product::postgres::existing::ExistingSettings;
-use crate::inventory::{Cidr, InventoryDraft, Machine, Major};
+use crate::inventory::{Cidr, InventoryDraft, Machine, Major, Receiver, Services};
 use crate::project::operator_key;
 use crate::project::options::Globals;
 use crate::project::recovery_key::RecoveryKey;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
+use crate::secrets::secret::Secret;
 use crate::workspace::Workspace;
 
 /// Default hostnames, which do not identify a machine.
@@ -41,7 +43,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     }
     let machines = if args.machines.is_empty() { prompt_for_addresses(ui)? } else { args.machines.clone() };
     check_addresses(&machines, args)?;
-    let mut draft = initial_draft(file, args, &machines);
+    let mut draft = initial_draft(file, args, &machines, questions::services(ui, args)?);
     check_recovery_recipient(&draft)?;
     let workspace = Workspace::from_draft(globals, &draft)?;
     let names = draft.all().map(|machine| machine.name.clone()).collect();
@@ -56,33 +58,62 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     if let (Some(found), None) = (&draft.found, &args.name) {
         draft.cluster = found.scope.clone().filter(|name| is_valid_name(name)).unwrap_or(draft.cluster);
     }
+    let secret = add_monitoring(ui, args, &mut draft)?;
     draft.read()?;
     let key = add_recovery_key(ui, &mut draft);
     write_inventory(file, &draft.text())?;
+    secret.map(|value| super::secrets::store(globals, Receiver::SECRET, value)).transpose()?;
+    report(ui, file, &draft, key.as_deref(), &table)
+}
+
+/// Adds the receiver of alerts to the draft, if there is one, and returns the value of its secret.
+fn add_monitoring(ui: &Ui, args: &InitArgs, draft: &mut InventoryDraft) -> Result<Option<Secret>, Failure> {
+    // An existing installation is adopted first, and older distributions lack the packages.
+    let is_possible = draft.found.is_none() && draft.postgres >= *Major::default();
+    if !is_possible && args.alerts.as_ref().is_some_and(|to| !to.is_empty()) {
+        let message =
+            "--alerts needs nodes with Debian 13 and without a database: the inventory was not written";
+        return Err(Failure::new(Reason::Usage, message).hint("leave it out, and add [monitoring] later"));
+    }
+    let (receiver, secret) = if is_possible { questions::receiver(ui, args)?.unzip() } else { (None, None) };
+    draft.services.receiver = receiver;
+    Ok(secret.flatten())
+}
+
+fn report(
+    ui: &Ui,
+    file: &Path,
+    draft: &InventoryDraft,
+    key: Option<&Path>,
+    table: &str,
+) -> Result<Exit, Failure> {
     let omitted: Vec<String> = draft.found.iter().flat_map(ExistingSettings::omitted_rules).collect();
     ui.json(
-        &json!({ "type": "inventory", "file": file, "recovery_key": key, "omitted_hba_rules": omitted, "firewall": draft.has_public_address }),
+        &json!({ "type": "inventory", "file": file, "recovery_key": key, "omitted_hba_rules": omitted, "firewall": draft.drops_other_ports() }),
     )?;
     for rule in &omitted {
         ui.note(&format!("warning: `adopt` will drop the pg_hba.conf rule {rule}"));
     }
-    ui.print(&format!("\n{table}\n{}\n", backup_advice(&draft, key.as_deref())))?;
-    ui.print(&network_advice(&draft))?;
-    let next = next_step(&draft);
+    ui.print(&format!("\n{table}\n{}\n", backup_advice(draft, key)))?;
+    ui.print(&network_advice(draft))?;
+    let next = next_step(draft);
     ui.print_success(&format!("Wrote {}. Review it and edit it as needed.\n{next}", file.display()))?;
     Ok(Exit::Clean)
 }
 
 fn network_advice(draft: &InventoryDraft) -> String {
-    let firewall = draft.has_public_address.then_some(
-        "A node has a public address, so the inventory enables the firewall. If the nodes run other\n\
-         services, open their ports with [[firewall.allow]] before you apply.\n\n",
+    let firewall = (draft.has_public_address && draft.has_other_services).then_some(
+        "A node has a public address, so the firewall will close the ports of its other services.\n\
+         Open those that you need with [[firewall.allow]] before you apply.\n\n",
     );
-    let vip = (draft.vip.is_none() && draft.all().count() > 1).then_some(
+    let overlay = draft.has_overlay().then_some(
+        "The nodes are in different subnets, so WireGuard will connect them. Allow UDP port 51820 between them.\n\n",
+    );
+    let vip = (draft.vips().next().is_none() && draft.all().count() > 1 && !draft.has_overlay()).then_some(
         "The inventory has no VIP, because no address in this network is known to be available.\n\
          Clients connect through HAProxy instead. To add a VIP, see `hacluster explain vip_provider`.\n\n",
     );
-    firewall.into_iter().chain(vip).collect()
+    firewall.into_iter().chain(overlay).chain(vip).collect()
 }
 
 fn next_step(draft: &InventoryDraft) -> String {
@@ -95,7 +126,22 @@ fn next_step(draft: &InventoryDraft) -> String {
             "One of these nodes already runs PostgreSQL.\n\
              Next: `{HACLUSTER} adopt`, which makes that server the primary, with one restart.\n"
         ),
-        None => format!("Next: `{HACLUSTER} plan`, then `{HACLUSTER} apply`.\n"),
+        None => {
+            let has_tunnel = draft.services.has("cloudflare");
+            let steps = [
+                ("hosts trust truenas", draft.truenas.is_some()),
+                ("secrets set cloudflare-api", has_tunnel),
+                ("secrets set cloudflare-dns", has_tunnel),
+                ("plan", true),
+                ("apply", true),
+                ("alerts test", draft.services.receiver.is_some()),
+            ];
+            let steps = steps
+                .iter()
+                .filter(|(_, is_needed)| *is_needed)
+                .map(|(step, _)| format!("`{HACLUSTER} {step}`"));
+            format!("Next: {}.\n", steps.collect::<Vec<_>>().join(", then "))
+        }
     }
 }
 
@@ -171,7 +217,8 @@ fn prompt_for_addresses(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
 /// Rejects duplicate addresses, and a single server with a witness or NAS, which has no quorum if either
 /// machine fails.
 fn check_addresses(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure> {
-    let all: Vec<&Ipv4Addr> = machines.iter().chain(&args.witness).chain(&args.nas).collect();
+    let all: Vec<&Ipv4Addr> =
+        machines.iter().chain(&args.witness).chain(&args.nas).chain(&args.truenas).collect();
     if let Some(duplicate) = all.iter().enumerate().find(|(at, one)| all[..*at].contains(one)) {
         return Err(Failure::new(Reason::Usage, format!("address {} is listed twice", duplicate.1)));
     }
@@ -183,12 +230,9 @@ fn check_addresses(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure
 }
 
 /// Returns a draft of the inventory from the arguments alone, before any machine is probed.
-fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> InventoryDraft {
-    let node =
-        |(at, address): (usize, &Ipv4Addr)| Machine { name: format!("node{}", at + 1), address: *address };
-    let named = |name: &str, address: Option<Ipv4Addr>| {
-        address.map(|address| Machine { name: name.to_owned(), address })
-    };
+fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr], services: Services) -> InventoryDraft {
+    let node = |(at, address): (usize, &Ipv4Addr)| Machine::new(format!("node{}", at + 1), *address);
+    let named = |name: &str, address: Option<Ipv4Addr>| address.map(|address| Machine::new(name, address));
     let dir = fs::canonicalize(parent_dir(file)).unwrap_or_default();
     let dir_name = dir.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let default_name = if is_valid_name(&dir_name) { dir_name } else { "home".to_owned() };
@@ -201,7 +245,10 @@ fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> Invento
         machines: machines.iter().enumerate().map(node).collect(),
         witness: named("witness", args.witness),
         nas: named("nas", args.nas),
-        vip: None,
+        truenas: args.truenas,
+        free_addresses: Vec::new(),
+        services,
+        has_other_services: false,
         has_public_address: false,
         postgres: *Major::default(),
         recipient: operator_key::usable_public_key(),
@@ -230,11 +277,12 @@ fn apply_hostnames(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) 
         let name = facts.get(&machine.name)?.identity.hostname.split('.').next()?.to_lowercase();
         (is_valid_name(&name) && !GENERIC_HOSTNAMES.contains(&&*name)).then_some(name)
     };
-    let names: Option<Vec<String>> = draft.all().map(usable_hostname).collect();
+    let probed = || draft.all().filter(|machine| facts.contains_key(&machine.name));
+    let names: Option<Vec<String>> = probed().map(usable_hostname).collect();
     let names = names.filter(|names| names.iter().enumerate().all(|(at, name)| !names[..at].contains(name)));
     let mut rows = Vec::new();
     let all = draft.machines.iter_mut().chain(&mut draft.witness).chain(&mut draft.nas);
-    for (at, machine) in all.enumerate() {
+    for (at, machine) in all.filter(|machine| facts.contains_key(&machine.name)).enumerate() {
         let identity = facts.get(&machine.name).map_or_default(|facts| facts.identity.clone());
         if let Some(names) = &names {
             machine.name.clone_from(&names[at]);

@@ -61,6 +61,9 @@ pub(super) fn sandbox_inventory(inventory: &Inventory) -> Result<String, Failure
         "ssh".to_owned(),
         Value::Table(ssh.into_iter().map(|(key, path)| (key.to_owned(), path.into())).collect()),
     );
+    // Without its table, the component would follow [backup].
+    document
+        .insert("data_backup".to_owned(), Table::from_iter([("enabled".to_owned(), false.into())]).into());
     // The copy keeps its backups on a node, whatever the type of the real repository.
     let keepers: Vec<&str> = hosts.iter().filter(|host| host.has("backup")).map(|host| &*host.name).collect();
     for backup in tables(&mut document, "backup") {

@@ -19,6 +19,7 @@ use std::fs::File;
 
 use serde_json::json;
 
+pub(super) use self::prompt::read_secret;
 use crate::base::printed_command::HACLUSTER;
 use crate::cmd::secrets::args::SecretsCommand;
 use crate::inventory::product::app::gradual_passwords;
@@ -26,6 +27,7 @@ use crate::inventory::{Inventory, nearest};
 use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
+use crate::secrets::secret::Secret;
 use crate::secrets::{BUILTIN_SECRETS, Secrets, SecretsStore, recover_hint};
 
 use crate::project::{external_secrets, recovery_key, secrets_access};
@@ -48,6 +50,12 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
         SecretsCommand::Rekey => change::rekey(ui, &loaded)?,
     }
     Ok(Exit::Clean)
+}
+
+/// Stores a secret for a new inventory, and creates the secrets file if necessary.
+pub(super) fn store(globals: &Globals, name: &str, value: Secret) -> Result<(), Failure> {
+    let loaded = LoadedSecrets::open(globals, &SecretsCommand::Set { name: name.to_owned() })?;
+    Ok(loaded.store.replace(&loaded.secrets.set(name, value))?)
 }
 
 /// The decrypted secrets of an inventory, with the store's lock if they are to be changed.

@@ -10,7 +10,7 @@ use crate::secrets::secret::Secret;
 /// The maximum length of a value in bytes.
 const MAX_VALUE_BYTES: u64 = 64 * 1024;
 
-pub(super) fn read_secret(name: &str) -> Result<Secret, Failure> {
+pub(crate) fn read_secret(name: &str) -> Result<Secret, Failure> {
     let terminal = Term::stderr();
     // If stderr is not a terminal, the prompt reads an empty value. Falling back to stdin would
     // echo the secret.

@@ -95,9 +95,9 @@ async fn known_drift_is_accepted_until_it_expires() {
     insta::assert_snapshot!(over, @"drift n1/file:/etc/route mode is 0600, but was applied as 0640 (its drift.known entry expired after 2026-09-20: a trial)");
     let (counts, other) = check_with_entry("n2/file:/etc/route", "2999-12-31").await;
     assert_eq!(counts, Exit::Differs);
-    insta::assert_snapshot!(other, @r"
+    insta::assert_snapshot!(other, @"
     drift n1/file:/etc/route mode is 0600, but was applied as 0640 ()
-    No drift matches the drift.known entry n2/file:/etc/route: remove it from cluster.toml:16
+    No drift matches the drift.known entry n2/file:/etc/route: remove it from cluster.toml:19
     ");
 }
 

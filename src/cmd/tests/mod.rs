@@ -56,6 +56,9 @@ address = "10.0.0.11"
 name = "n2"
 address = "10.0.0.12"
 
+[firewall]
+enabled = false
+
 [etcd]
 enabled = false
 

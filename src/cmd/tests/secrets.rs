@@ -213,7 +213,7 @@ fn unknown_secret_name_is_an_error_with_its_location() {
     assert!(error.contains("HAC-E063") && error.contains("secrets set nas-kye"), "{error}");
     let error = error_after_storing("nas-key");
     assert!(
-        error.contains("cluster.toml:19") && error.contains("did you mean \"secret://nas-key\"?"),
+        error.contains("cluster.toml:22") && error.contains("did you mean \"secret://nas-key\"?"),
         "{error}"
     );
     assert!(project.workspace().secrets.unwrap().get("nas-kye").is_none());

@@ -11,6 +11,7 @@ mod damage;
 mod drill;
 mod info;
 mod instance;
+pub(crate) mod choice;
 pub(crate) mod losses;
 pub(crate) mod object_lock;
 pub(crate) mod operations;

@@ -154,8 +154,8 @@ fn unknown_selector_is_reported_with_a_suggestion() {
     --target bas: no resource, step or playbook matches | did you mean base?
     --target */unit:c*: no resource, step or playbook matches | use a resource id as shown by plan (NODE/KIND:NAME), KIND:NAME, PLAYBOOK/STEP, or a playbook (base); * and ? are wildcards
     --on n3: no node matches n3 | did you mean n1? Valid values: n1, n2
-    --on @node_exporterb: no node has the role node_exporterb | did you mean node_exporter? Valid values: base, node_exporter
-    --on @etcd: no node has the role etcd | valid values: base, node_exporter
+    --on @node_exporterb: no node has the role node_exporterb | did you mean node_exporter? Valid values: base, firewall, node_exporter
+    --on @etcd: no node has the role etcd | valid values: base, firewall, node_exporter
     --on web*: no node matches web* | valid values: n1, n2
     ");
 }

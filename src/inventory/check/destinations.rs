@@ -68,7 +68,12 @@ fn firewall_warning(
     reach: &Reach<'_>,
 ) -> Option<Problem> {
     let (port, mut closed, mut sources) = (destination.port, Vec::new(), BTreeSet::new());
-    for (server, service) in listeners.iter().filter(|(server, _)| is_filtered(inventory, server, port)) {
+    let is_covered =
+        |service: &Option<ManagedService>| service.is_some() || inventory.firewall.drop_other_ports;
+    let filtered = listeners
+        .iter()
+        .filter(|(server, service)| is_covered(service) && is_filtered(inventory, server, port));
+    for (server, service) in filtered {
         let managed = service.as_ref().and_then(|service| reach.get(service.rule.name));
         let admitted =
             admitted_sources(inventory, managed.map_or(&[], Vec::as_slice), (port, "tcp"), &[*server]);

@@ -1,14 +1,14 @@
-//! Warnings about nodes that can be reached from the Internet.
+//! Rules for nodes without a firewall.
 
 use std::net::IpAddr;
 
-use super::access::anyone;
 use super::ports::format_nodes;
 use crate::base::hint::Hint;
 use crate::base::problem::Problem;
+use crate::inventory::product::edge::Route;
 use crate::inventory::product::overlay::Overlay;
 use crate::inventory::value::address::is_public;
-use crate::inventory::{AllowedClients, Host, Inventory, PortRule};
+use crate::inventory::{Host, Inventory, OPEN_CHOICE};
 
 /// A node with one of its public addresses.
 #[derive(Debug)]
@@ -44,12 +44,9 @@ pub(crate) fn warnings<'h>(
     inventory: &Inventory,
     nodes: impl Iterator<Item = PublicNode<'h>>,
 ) -> Vec<Problem> {
-    let (filtered, unfiltered): (Vec<_>, Vec<_>) =
-        nodes.filter(|node| node.host.has("base")).partition(|node| node.host.has("firewall"));
-    missing_firewall(inventory, &unfiltered)
-        .into_iter()
-        .chain(open_admin_ports(inventory, &filtered))
-        .collect()
+    let unfiltered: Vec<_> =
+        nodes.filter(|node| node.host.has("base") && !node.host.has("firewall")).collect();
+    missing_firewall(inventory, &unfiltered).into_iter().collect()
 }
 
 fn missing_firewall(inventory: &Inventory, nodes: &[PublicNode<'_>]) -> Option<Problem> {
@@ -59,47 +56,30 @@ fn missing_firewall(inventory: &Inventory, nodes: &[PublicNode<'_>]) -> Option<P
         format!("{} is a public address, but the firewall is off on {}", first.address, format_nodes(&names));
     let fix = if inventory.firewall.enabled.on() {
         Hint::from("remove \"-firewall\" from `roles`")
-    } else if inventory.is_written("firewall") {
-        Hint::set("write", "enabled", "true").in_table("firewall")
     } else {
-        "add [firewall] with admin_from = []".into()
+        Hint::set("write", "enabled", "true").in_table("firewall")
     };
     let help = fix.then("; `hacluster explain ports` lists the exposed services");
     Some(inventory.problem("HAC-W490", &first.path, message).warning().help(help))
 }
 
-fn open_admin_ports(inventory: &Inventory, nodes: &[PublicNode<'_>]) -> Option<Problem> {
-    if inventory.firewall.admin_from.is_some() || !inventory.firewall.ssh_from.contains(&anyone()) {
-        return None;
-    }
-    let is_open = |rule: &&PortRule| {
-        rule.from.contains(&AllowedClients::Operators)
-            && inventory.restriction(rule).is_none()
-            && nodes.iter().any(|node| node.host.has(rule.on))
+/// Rejects a login at the edge that clients could bypass, because a server's node has no firewall.
+pub(crate) fn bypassed_logins(inventory: &Inventory) -> Vec<Problem> {
+    let hosts = inventory.hosts();
+    let problem = |route: &Route<'_>| {
+        let key = ["forward_auth", "basic_auth"]
+            .into_iter()
+            .find(|key| inventory.is_written(&route.table.path_of(key)))?;
+        let serves =
+            |host: &Host| route.upstreams.iter().any(|one| one.starts_with(&format!("{}:", host.address)));
+        let node = hosts.iter().find(|host| host.has("base") && !host.has("firewall") && serves(host))?;
+        let message = format!("clients can bypass this login, because the firewall is off on {}", node.name);
+        let help = "enable the firewall there; with drop_other_ports = false in [firewall], it leaves other services open";
+        Some(inventory.problem(OPEN_CHOICE, &route.table.path_of(key), message).help(help))
     };
-    let services: Vec<&str> = inventory.catalog.ports().filter(is_open).map(|rule| rule.service).collect();
-    let message = format!("anyone on the Internet can connect to {}", services.join(", "));
-    let help =
-        "list your own networks in `firewall.admin_from`, or write admin_from = [] and use an SSH tunnel";
-    (!services.is_empty()).then(|| inventory.problem("HAC-W491", "firewall", message).warning().help(help))
-}
-
-/// Warns if a public subnet counts as the LAN only by default.
-pub(crate) fn shared_subnet(inventory: &Inventory) -> Vec<Problem> {
-    if !inventory.firewall.enabled.on()
-        || inventory.is_written("firewall.lan")
-        || Overlay::of(inventory).is_some()
-    {
-        return Vec::new();
-    }
-    let mut shared = inventory.lans().filter(|lan| lan.subnet.prefix() < 32);
-    let Some(lan) = shared.find(|lan| is_public(lan.subnet.network()) || lan.subnet == anyone()) else {
-        return Vec::new();
-    };
-    let message =
-        format!("the firewall treats every machine in the public network {} as the LAN", lan.subnet);
-    let help = Hint::set("write", "lan", "\"nodes\"")
-        .in_table("firewall")
-        .then(", or lan = \"subnet\" if the whole network is yours");
-    vec![inventory.problem("HAC-W492", &format!("{}.subnet", lan.path), message).warning().help(help)]
+    Route::all(inventory, &hosts)
+        .iter()
+        .filter(|_| inventory.has_built_in("edge"))
+        .filter_map(problem)
+        .collect()
 }

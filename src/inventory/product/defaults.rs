@@ -7,6 +7,7 @@ use std::net::Ipv4Addr;
 use serde_json::Value as Json;
 
 use super::tables::BuiltIn;
+use crate::inventory::firewall::LanScope;
 use crate::inventory::product::postgres::objects::default_password_name;
 use crate::inventory::reader::Spans;
 use crate::inventory::time_count::{Milliseconds, Seconds};
@@ -25,6 +26,11 @@ pub(crate) const DERIVED_DEFAULTS: &[(&str, &str)] = &[
     ("postgres.synchronous_node_count", "postgres"),
     ("postgres.fast_failover", "postgres"),
     ("postgres.watchdog", "postgres"),
+    ("firewall.enabled", "cluster"),
+    ("firewall.drop_other_ports", "firewall"),
+    ("firewall.lan", "firewall"),
+    ("data_backup", "backup"),
+    ("data_backup.enabled", "backup"),
     ("recorder", "postgres"),
     ("recorder.enabled", "postgres"),
     ("etcd.heartbeat_interval", "postgres.preset"),
@@ -41,6 +47,7 @@ pub(crate) const DERIVED_DEFAULTS: &[(&str, &str)] = &[
 pub(crate) fn resolve(tables: &mut BuiltIn, spans: &Spans) {
     resolve_database(tables, spans);
     resolve_edge(tables);
+    resolve_firewall(tables, spans);
     if let (false, Some(region)) = (spans.contains_key("s3.region"), tables.s3.aws_region()) {
         tables.s3.region = region;
     }
@@ -61,11 +68,16 @@ pub(crate) fn admit_containers(tables: &mut BuiltIn, declared: &BTreeMap<&str, J
     }
 }
 
-/// Enables the recorder for a database, unless the inventory has its table.
-pub(crate) fn record_history(tables: &BuiltIn, recorder: Option<&mut Json>, spans: &Spans) {
-    if let Some(recorder) = recorder.filter(|_| !spans.contains_key("recorder")) {
-        recorder["enabled"] = tables.postgres.enabled.on().into();
-    }
+/// Returns the components that are on without their table: the recorder for a database, and with backups, those of the
+/// components that keep other data.
+pub(crate) fn implied_components(tables: &BuiltIn, declared: &BTreeMap<&str, Json>) -> Vec<&'static str> {
+    let is_on = |name: &str| match declared.get(name) {
+        Some(Json::Array(tables)) => tables.iter().any(|table| table["enabled"] == true),
+        table => table.is_some_and(|table| table["enabled"] == true),
+    };
+    let has_data = is_on("backup") && ["app", "compose", "grafana", "redis"].into_iter().any(is_on);
+    let all = [("recorder", tables.postgres.enabled.on()), ("data_backup", has_data)];
+    all.into_iter().filter_map(|(name, is_implied)| is_implied.then_some(name)).collect()
 }
 
 /// Isolates each of several applications, unless it has `isolated = false`.
@@ -111,7 +123,20 @@ fn resolve_edge(tables: &mut BuiltIn) {
         let names = [&tables.cloudflare.hostname].into_iter().chain(&tables.cloudflare.additional_hostnames);
         tables.ingress.hostnames = names.map(|name| (&**name).into()).collect();
     }
-    if tables.firewall.ssh_from.is_empty() {
-        tables.firewall.ssh_from.push(Cidr::new(Ipv4Addr::UNSPECIFIED, 0));
+}
+
+fn resolve_firewall(tables: &mut BuiltIn, spans: &Spans) {
+    let is_shared = tables.lans().any(|lan| lan.subnet.prefix() < 32 && !lan.subnet.is_private());
+    let firewall = &mut tables.firewall;
+    if !spans.contains_key("firewall") {
+        firewall.enabled = Switch(true);
+    } else if !spans.contains_key("firewall.drop_other_ports") {
+        firewall.drop_other_ports = true;
+    }
+    if is_shared && !spans.contains_key("firewall.lan") {
+        firewall.lan = LanScope::Nodes;
+    }
+    if firewall.ssh_from.is_empty() {
+        firewall.ssh_from.push(Cidr::new(Ipv4Addr::UNSPECIFIED, 0));
     }
 }

@@ -15,6 +15,11 @@ const CODE: &str = "HAC-E029";
 pub struct Cidr(Ipv4Net);
 
 impl Cidr {
+    /// Returns whether no address of the network is public.
+    pub(crate) fn is_private(self) -> bool {
+        self.prefix() > 0 && !is_public(self.network())
+    }
+
     /// Returns the network of `prefix` bits that contains `address`. A prefix above 32 is treated as 32.
     pub fn new(address: Ipv4Addr, prefix: u8) -> Self {
         Self(Ipv4Net::new_assert(address, prefix.min(32)).trunc())

@@ -77,7 +77,9 @@ impl Workspace {
         let is_unprotected =
             |store: &&Store| store.copy != CopyMethod::None && store.declared.backup.is_empty();
         let stores = || self.stores.iter().filter(is_unprotected);
-        let first = stores().next().filter(|_| !self.inventory.is_written(DATA_BACKUP))?;
+        let first = stores().next().filter(|_| {
+            !self.inventory.is_written(DATA_BACKUP) && !self.inventory.has_built_in(DATA_BACKUP)
+        })?;
         let names: Vec<&str> =
             stores().map(|store| &*store.name).collect::<BTreeSet<_>>().into_iter().collect();
         let message = format!("the data of {} has no backup", names.join(", "));

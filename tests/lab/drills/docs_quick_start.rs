@@ -37,7 +37,8 @@ fn quick_start(stage: &mut Stage) -> Result<String> {
     prepare_laptop(stage)?;
     let mut page = DocPage::read_section("README.md", "Quick start")?;
     page.use_host(Some(LAPTOP));
-    let initialized = page.run_typing(stage, "hacluster init", &HOSTS.map(|_| "yes"))?;
+    let initialized =
+        page.run_typing(stage, "hacluster init", &[&HOSTS.map(|_| "yes")[..], &[""]].concat())?;
     let planned = page.run(stage, "hacluster plan")?;
     ensure!(planned.stderr.contains(KEY_WARNING), "{}", planned.describe());
     page.run_typing(stage, "hacluster apply", &["yes"])?;

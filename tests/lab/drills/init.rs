@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use crate::command::{Result, ensure};
 use crate::fixture::StartState;
-use crate::lab::{HOSTS, address};
+use crate::lab::{HOSTS, address, seconds};
 use crate::operator_dir::read;
 use crate::runner::Drill;
 use crate::stage::Stage;
@@ -21,6 +21,33 @@ pub const DRILLS: &[Drill] = &[Drill {
     expected: "a valid inventory with an unused VIP",
     run: check_generated_inventory,
 }];
+
+pub const PRODUCTION: &[Drill] = &[
+    Drill {
+        name: "init-to-production",
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Fresh,
+        modifies_hosts: true,
+        expected: "without an edit: a backup that restores, a delivered test alert, and closed ports",
+        run: |stage| reach_production(stage, "", ""),
+    },
+    Drill {
+        name: "init-across-subnets",
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Fresh,
+        modifies_hosts: true,
+        expected: "the same over WireGuard, with a database address that survives a failover",
+        run: |stage| reach_production(stage, "separate_subnets", "survives_a_failover"),
+    },
+];
+
+fn reach_production(stage: &Stage, before: &str, after: &str) -> Result<String> {
+    let phases = format!("{before} install delivers_alerts restores_its_backup closes_its_ports {after}");
+    super::scenario::download(stage, "init_production", seconds(900))?;
+    super::scenario::run(stage, "init_production", &phases, seconds(1200))
+}
 
 pub const FRESH: &[Drill] = &[Drill {
     name: "init-to-healthy-cluster",

@@ -238,6 +238,7 @@ const OTHERS: &[&[Drill]] = &[
     inspection::DRILLS,
     init::DRILLS,
     init::FRESH,
+    init::PRODUCTION,
     install::DRILLS,
     interrupted::DRILLS,
     invalid_inventory::DRILLS,

@@ -165,9 +165,12 @@ fn record(stage: &mut Stage, directory: &Path) -> Result {
 fn upgrade_under_load(stage: &mut Stage) -> Result<(usize, f64)> {
     stage.lab.on_all(&HOSTS, WATCH_VIP)?;
     let inserter = Inserter::start(stage)?;
-    let began = unix_time();
+    let (began, first_timeline) = (unix_time(), timeline(stage)?);
     stage.expect(0, APPLY)?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
+    ensure!(timeline(stage)? <= first_timeline + 1, "the upgrade caused several switchovers");
+    let standbys = stage.sql()?.run("show synchronous_standby_names")?;
+    ensure!(standbys.starts_with("ANY 2 "), "commits wait for {standbys:?}");
     inserter.wait_acks(unix_time(), 10, seconds(30))?;
     let log = inserter.finish()?;
     ensure!(log.lost(began).0 == 0, "{} acknowledged rows are lost", log.lost(began).0);
@@ -176,6 +179,11 @@ fn upgrade_under_load(stage: &mut Stage) -> Result<(usize, f64)> {
         ensure!(events.lines().all(|line| line == "f"), "the VIP was on the replica {host}: {events}");
     }
     Ok((log.acked(), log.longest_gap(began)?))
+}
+
+fn timeline(stage: &Stage) -> Result<u32> {
+    let segment = stage.sql()?.run("select left(pg_walfile_name(pg_current_wal_lsn()), 8)")?;
+    u32::from_str_radix(&segment, 16).map_err(|error| format!("{segment}: {error}"))
 }
 
 fn fail_over(stage: &mut Stage) -> Result {

@@ -11,6 +11,8 @@ ACCEPT = re.compile(
     r"(?:ip saddr \{ (?P<sources>[^}]+) \} )?"
     r'(?:(?P<protocol>tcp|udp) dport (?P<port>\d+) |meta l4proto (?P<number>\d+) )?accept(?: comment ".*")?'
 )
+# Admits the ports of other programs. The rule for other protocols concerns no connection of the cluster.
+OTHER_PORTS = re.compile(r"(?P<protocol>tcp|udp) dport != \{ (?P<ports>[^}]+) \} accept|meta l4proto != .* accept")
 # The lines that neither accept nor drop a new IPv4 unicast connection from another machine.
 IRRELEVANT = re.compile(
     r"#|type filter hook input .* policy drop;|iif lo |ct state (established,related|invalid) |tcp flags |ip6 "
@@ -29,7 +31,7 @@ def accept_rules(text):
             service = (rule["protocol"], int(rule["port"])) if rule["port"] else None
             service = ("vrrp", int(rule["number"])) if rule["number"] else service
             rules.append((service, [network_of(source) for source in (rule["sources"] or "0.0.0.0/0").split(", ")]))
-        elif line and not IRRELEVANT.match(line):
+        elif line and not IRRELEVANT.match(line) and not OTHER_PORTS.fullmatch(line):
             raise ValueError(f"firewall.py cannot evaluate this rule: {line}")
     return rules
 
@@ -38,6 +40,9 @@ def admits(node, source, protocol, port):
     """Returns whether `node` accepts connections from `source`, an address or a whole network."""
     if RULES not in node.files or source == node.address:
         return True
+    for rule in OTHER_PORTS.finditer(node.files[RULES].text):
+        if rule["protocol"] == protocol and str(port) not in rule["ports"].split(", "):
+            return True
     rules = (
         networks for service, networks in accept_rules(node.files[RULES].text) if service in (None, (protocol, port))
     )

@@ -27,8 +27,9 @@ install() {
     mkdir -p .ssh new
     cp -p "$HACLUSTER_LAB_CACHE"/id_ed25519{,.pub} .ssh
     hacluster init 192.168.15.10{1,2,3} --name cold --accept-new
+    sed -i 's/^host = "node3"/enabled = false/' "$HACLUSTER_FILE"
     apply
-    printf '\n[pgbouncer]\n\n[backup]\nhost = "node2"\n' >>"$HACLUSTER_FILE"
+    sed -i 's/^enabled = false/host = "node2"/' "$HACLUSTER_FILE"
     apply
     [[ $(primary) == node3 ]]
 }

@@ -77,7 +77,6 @@ install() {
     mkdir -p .ssh new
     cp -p "$HACLUSTER_LAB_CACHE"/id_ed25519{,.pub} .ssh
     hacluster init 192.168.15.10{1,2,3} --name cold --accept-new
-    printf '\n[pgbouncer]\n\n[firewall]\n\n[backup]\nhost = "node3"\n' >>$HACLUSTER_FILE
     apply
     hacluster output ca_certificate >ca.crt
     (umask 077 && echo "*:*:*:app:$(hacluster output postgres.app.password)" >pgpass)

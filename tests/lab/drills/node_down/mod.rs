@@ -15,8 +15,8 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
-        expected: "a job runs once; a killed container and a failed job are mailed within 3 minutes; a release without a node",
-        run: |stage| run(stage, "install job_runs_once alerts missed_release", 1800),
+        expected: "a job runs once; a killed container and a failed job are mailed within 3 minutes; no way past a login; a release without a node",
+        run: |stage| run(stage, "install job_runs_once alerts login missed_release", 1800),
     },
     Drill {
         name: "node-down-matrix",

@@ -10,7 +10,7 @@ trap 'jobs -p | xargs -r kill 2>/dev/null || :' EXIT
 
 on() { lab enter "$1" sh -ec "cd /; $2"; }
 sql() { PGPASSWORD=$(hacluster output postgres.app.password) psql -wXAtq -h 192.168.15.200 -U app -c "$1"; }
-get() { curl -qfsS -m 20 --noproxy '*' --cacert ca.crt --connect-to ::192.168.15.100: https://web.example.org/; }
+get() { curl -qfsS -m 20 --noproxy '*' --cacert ca.crt --connect-to ::192.168.15.100: https://web.example.org/ "$@"; }
 
 download() {
     "$here/../real_apps/supply" >supply
@@ -74,6 +74,31 @@ alerts() {
     on node3 'hacluster-app start worker'
     sql 'alter table former_bills rename to bills'
     on node1 'systemctl start app-worker.job-bill; grep -E "^hacluster_(container_memory|app_job_due)" /run/hacluster-metrics/containers.prom'
+    apply
+}
+
+# from_container NODE ADDRESS PORT: connects from a container that is not part of an application.
+from_container() { on "$1" "docker run --rm lab/base:1 python3 -c 'import socket; socket.create_connection((\"$2\", $3), 3)'"; }
+
+# Only the edge reaches an application with a login, even if the firewall leaves other ports open.
+login() {
+    local port own
+    port=$(hacluster output app.web.upstreams | grep -o '[0-9]*$')
+    from_container node1 192.168.15.102 "$port"
+    cp "$HACLUSTER_FILE" open.toml
+    sed -i 's|^health .*|&\nbasic_auth.ada = "secret://ada"|; s/^\[firewall\]/&\ndrop_other_ports = false/' "$HACLUSTER_FILE"
+    apply
+    prints 22 401 get
+    get --user "ada:$(hacluster secrets get ada)"
+    prints 28 '' curl -qs -m 3 --noproxy '*' "http://192.168.15.101:$port/"
+    own=$(on node1 'docker inspect -f "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}" $(docker ps -qf name=app-web)')
+    prints 1 Error from_container node1 192.168.15.101 "$port"
+    prints 1 Error from_container node1 192.168.15.102 "$port"
+    prints 1 Error from_container node1 "$own" 8080
+    on node1 "curl -fsS --noproxy '*' http://$own:8080/health"
+    prints 7 '' curl -qs -m 3 --noproxy '*' http://192.168.15.101:9999/
+    is_converged
+    cp open.toml "$HACLUSTER_FILE"
     apply
 }
 

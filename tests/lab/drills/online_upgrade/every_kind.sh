@@ -8,11 +8,11 @@ init_cluster() {
     mkdir -p .ssh upgrade
     cp -p "$HACLUSTER_LAB_CACHE"/id_ed25519{,.pub} .ssh
     hacluster init "$@" --name shop --accept-new </dev/null
-    sed -i 's/"app"/"shop"/; s/^\[postgres\]/&\nversion = 17\nparameters.wal_level = "logical"/' "$HACLUSTER_FILE"
+    sed -i 's/"app"/"shop"/; s/^\[postgres\]/&\nversion = 17\nparameters.wal_level = "logical"/; s/^\[pgbouncer\]/&\npool_mode = "transaction"/' "$HACLUSTER_FILE"
     {
         # OpenSSH ignores HOME.
         printf '[ssh]\nkey = "%s/.ssh/id_ed25519"\n' "$PWD"
-        printf '%s\n' '[pgbouncer]' 'pool_mode = "transaction"' '[firewall]' '[[postgres.database]]' 'name = "kinds"'
+        printf '%s\n' '[[postgres.database]]' 'name = "kinds"'
         cat
     } >>"$HACLUSTER_FILE"
 }
@@ -64,8 +64,6 @@ install_15() {
     lab kill node3
     init_cluster 192.168.15.10{1,2} --nas 192.168.15.50 <<'END'
 extensions = ["postgis", "pg_cron"]
-[backup]
-host = "nas"
 [monitoring]
 hosts   = ["node2"]
 disable = ["CpuBusy"]
@@ -132,8 +130,6 @@ install_17() {
     lab kill nas
     init_cluster 192.168.15.10{1,2,3} <<'END'
 extensions = ["timescaledb"]
-[backup]
-host = "node3"
 END
     load_objects
     kinds -c 'create table readings (at timestamptz, sensor serial references customers, primary key (at, sensor))' \

@@ -40,8 +40,9 @@ add_networks() {
 # The inventory has only private addresses, so the public ones must be found on the nodes.
 second_interface() {
     local -x HACLUSTER_FILE=private/cluster.toml
-    prints 0 'enables the firewall' hacluster init 192.168.15.10{1,2,3} --accept-new
-    sed -i '/^\[firewall\]/,/^$/d' "$HACLUSTER_FILE"
+    hacluster init 192.168.15.10{1,2,3} --accept-new
+    grep -q '^admin_from = \[\]' "$HACLUSTER_FILE"
+    sed -i '/^\[firewall\]/a enabled = false' "$HACLUSTER_FILE"
     prints 0 HAC-W490 hacluster plan
 }
 
@@ -92,10 +93,10 @@ admit_operators() {
 # The same scan finds the services once the firewall is gone. HAProxy itself resets sources outside the subnet.
 without_firewall() {
     lab sh node3 systemctl stop site
-    sed -i '/^\[*firewall/,/^$/d' "$HACLUSTER_FILE"
+    sed -i '/^\[firewall\]/a enabled = false' "$HACLUSTER_FILE"
     prints 0 HAC-W490 hacluster validate
     lab sh node3 nft delete table inet hacluster
-    scan_finds $NEIGHBOR node3 '22 2479 2480 5000 5001 5432 8000 8008 8404'
+    scan_finds $NEIGHBOR node3 '22 2479 2480 5000 5001 5432 6432 8000 8008 8404 8432'
 }
 
 run_phases "$@"

@@ -39,13 +39,6 @@ install() {
 
 [postgres.parameters]
 max_files_per_process = 1000
-
-[pgbouncer]
-
-[firewall]
-
-[backup]
-host = "${NODES[-1]}"
 END
     apply
     eventually prints 0 full hacluster backup list

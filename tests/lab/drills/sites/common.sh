@@ -10,6 +10,7 @@ write_inventory() {
     cp "$HACLUSTER_LAB_CACHE/known_hosts" .
     cat >cluster.toml <<END
 cluster  = { name = "sites" }
+backup   = { enabled = false }
 network  = { subnet = "$1", ntp_servers = [] }
 ssh      = { key = "$HACLUSTER_LAB_CACHE/id_ed25519", known_hosts = "known_hosts" }
 END

@@ -12,6 +12,8 @@ declare_cluster() {
     echo '{"title": "Exported"}' >templates/shop.json
     hacluster secrets init
     cat >>cluster.toml <<END
+[backup]
+enabled = false
 [postgres]
 user = [{ name = "grafana", instance = "timescaledb", member_of = ["pg_read_all_data"], password = "secret://reader" }]
 [timescaledb]

@@ -9,7 +9,8 @@ pub(super) const MEMBERS: [&str; 2] = ["node1", "node2"];
 /// Writes the inventory, with `rest` after the header of `[postgres]`.
 pub(super) fn write_inventory(stage: &Stage, rest: &str) -> Result {
     let base = include_str!("cluster.toml").replace("LAB_CACHE", &stage.lab.cache.to_string_lossy());
-    stage.workdir.write("cluster.toml", &(base + rest)).map(drop)
+    let backup = if rest.contains("[backup]") { "" } else { "backup.enabled = false\n" };
+    stage.workdir.write("cluster.toml", &format!("{backup}{base}{rest}")).map(drop)
 }
 
 pub(super) fn converge(stage: &mut Stage) -> Result {

@@ -1,13 +1,16 @@
 //! Generation of the commented inventory that `hacluster init` writes.
 
+mod services;
+
 use std::net::Ipv4Addr;
 
+pub use self::services::{COMPONENTS, Receiver, Services};
 use super::edit::node_block;
 use super::file::Inventory;
 use super::layout::format_inventory;
 use super::load::parse;
 use super::reader::Spans;
-use super::value::address::{Cidr, is_public};
+use super::value::address::Cidr;
 use super::value::major::Major;
 use crate::base::problem::Problems;
 use crate::inventory::product::postgres::existing::ExistingSettings;
@@ -17,6 +20,31 @@ use crate::inventory::product::postgres::existing::ExistingSettings;
 pub struct Machine {
     pub name: String,
     pub address: Ipv4Addr,
+    /// The node's place in the overlay, if the machines share no subnet.
+    pub overlay: Option<OverlaySeat>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OverlaySeat {
+    pub address: Ipv4Addr,
+    pub site: usize,
+}
+
+impl Machine {
+    pub fn new(name: impl Into<String>, address: Ipv4Addr) -> Self {
+        Self { name: name.into(), address, overlay: None }
+    }
+
+    fn block(&self, roles: &[String]) -> String {
+        let Some(OverlaySeat { address, site }) = self.overlay else {
+            return node_block(&self.name, self.address, roles);
+        };
+        format!(
+            "{}ssh_host = \"{}\"\nsite = \"site{site}\"\n",
+            node_block(&self.name, address, roles),
+            self.address
+        )
+    }
 }
 
 /// The values from which a new inventory is generated.
@@ -32,8 +60,13 @@ pub struct InventoryDraft {
     /// A node that has an etcd vote but stores no data.
     pub witness: Option<Machine>,
     pub nas: Option<Machine>,
-    /// The VIP that follows the PostgreSQL primary.
-    pub vip: Option<Ipv4Addr>,
+    /// The TrueNAS system on which hacluster creates `nas`.
+    pub truenas: Option<Ipv4Addr>,
+    /// Unused addresses for the VIPs.
+    pub free_addresses: Vec<Ipv4Addr>,
+    pub services: Services,
+    /// Whether a node serves something that a firewall would shut off.
+    pub has_other_services: bool,
     /// Whether a node has a public address on any interface.
     pub has_public_address: bool,
     /// The PostgreSQL major version in the nodes' distribution packages.
@@ -103,31 +136,81 @@ impl InventoryDraft {
         text.push_str(&self.ssh_table());
         text.push_str(&self.secrets());
         text.push_str(&self.members());
-        if let Some(vip) = self.vip.filter(|_| !alone) {
-            text.push_str(&format!(
-                "\n# Applications connect to this virtual IP, which follows the primary. Keep it outside\n\
-                 # your router's DHCP range.\n[vip]\ndatabase = \"{vip}\"\n"
-            ));
-        } else if !alone {
-            text.push_str("\n# Without a VIP, applications connect to HAProxy, which forwards to the primary.\n[haproxy]\n");
+        let entrance =
+            self.vips().find(|(key, _)| ["edge", "ingress"].contains(key)).map(|(_, address)| address);
+        let tables = [
+            self.endpoints(),
+            self.postgres(),
+            self.protection(),
+            self.services.text(entrance),
+            self.firewall(),
+        ];
+        format_inventory(&(text + &tables.concat()))
+    }
+
+    pub fn has_overlay(&self) -> bool {
+        self.all().any(|machine| machine.overlay.is_some())
+    }
+
+    /// Returns the keys of `[vip]` with their addresses. A single node needs one only for the ingress.
+    pub fn vips(&self) -> impl Iterator<Item = (&'static str, Ipv4Addr)> {
+        let keys = ["database"].into_iter().chain(self.services.vip_keys());
+        keys.filter(|key| self.all().count() > 1 || *key == "ingress")
+            .zip(self.free_addresses.iter().copied())
+    }
+
+    fn endpoints(&self) -> String {
+        let vips: String = self.vips().map(|(key, address)| format!("{key} = \"{address}\"\n")).collect();
+        if !vips.is_empty() {
+            format!(
+                "\n# Clients connect to these virtual IPs, which move to a healthy node. Keep them outside\n# your router's DHCP range.\n[vip]\n{vips}"
+            )
+        } else if self.has_overlay() {
+            "\n# Connects the nodes over UDP port 51820.\n[wireguard]\n\n\
+             # Applications connect to their own node, which forwards to the primary.\n[haproxy]\nlocal = true\n"
+                .to_owned()
+        } else if self.all().count() > 1 {
+            "\n# Without a VIP, applications connect to HAProxy, which forwards to the primary.\n[haproxy]\n"
+                .to_owned()
+        } else {
+            String::new()
         }
-        format_inventory(&(text + &self.firewall() + &self.postgres()))
+    }
+
+    /// Returns the backups and the pooler. Both would disturb an existing installation before it is adopted.
+    fn protection(&self) -> String {
+        let pooler = match self.machines.len() + usize::from(self.nas.is_some()) {
+            // The pooler needs a VIP or HAProxy, which a single node lacks.
+            1 => String::new(),
+            ..=4 => "\n[pgbouncer]\n".to_owned(),
+            members => {
+                format!("\n[pgbouncer]\ndefault_pool_size = {} # on each node\n", (80 / members).max(1))
+            }
+        };
+        match self.nas.as_ref().or(self.machines.last()).filter(|_| self.found.is_none()) {
+            Some(Machine { name, .. }) => format!(
+                "{pooler}\n# Daily backups, with a weekly restore test. For an off-site copy, see `hacluster explain backup.offsite`.\n\
+                 [backup]\nhost = {}\n",
+                quoted(name)
+            ),
+            None => "\n# Enable the backups after `adopt`, because that restarts PostgreSQL.\n[backup]\nenabled = false\n".to_owned(),
+        }
+    }
+
+    /// Returns whether the firewall closes the ports that hacluster does not manage.
+    pub fn drops_other_ports(&self) -> bool {
+        self.has_public_address || !(self.has_other_services || self.found.is_some())
     }
 
     fn firewall(&self) -> String {
-        if !self.has_public_address {
-            return String::new();
-        }
-        // An existing database may have clients in the subnet, so `validate` leaves that choice to the user.
-        let lan = if is_public(self.subnet.network()) && self.found.is_none() {
-            "lan = \"nodes\" # the rest of the subnet may belong to other customers\n"
+        let keys = if !self.drops_other_ports() {
+            "drop_other_ports = false # the nodes run other services: list them in [[firewall.allow]], then remove this line\n"
+        } else if self.has_public_address {
+            "admin_from = [] # networks that may reach dashboards and APIs\n"
         } else {
             ""
         };
-        format!(
-            "\n# The cluster has a public address. `hacluster explain ports` shows who can reach each port.\n\
-             [firewall]\nadmin_from = [] # networks that may reach dashboards and APIs\n{lan}"
-        )
+        format!("\n# `hacluster explain ports` shows who can reach each port.\n[firewall]\n{keys}")
     }
 
     fn secrets(&self) -> String {
@@ -143,7 +226,8 @@ impl InventoryDraft {
 
     fn postgres(&self) -> String {
         // Two servers have no automatic failover, and the primary needs the longer timeouts to continue alone.
-        let preset = if self.all().count() == 2 {
+        // So do links between sites.
+        let preset = if self.all().count() == 2 || self.has_overlay() {
             ""
         } else {
             "preset = \"fast\" # failover speed: see `hacluster explain postgres.preset`\n"
@@ -178,10 +262,10 @@ impl InventoryDraft {
             } else {
                 "# No etcd vote: an even number of votes adds no fault tolerance.\n"
             };
-            text.push_str(&format!("\n{comment}{}", node_block(&machine.name, machine.address, &roles)));
+            text.push_str(&format!("\n{comment}{}", machine.block(&roles)));
         }
         if let Some(witness) = &self.witness {
-            let block = node_block(&witness.name, witness.address, &WITNESS_ROLES.map(str::to_owned));
+            let block = witness.block(&WITNESS_ROLES.map(str::to_owned));
             text.push_str(&format!("\n# Witness: has an etcd vote but stores no data.\n{block}"));
         }
         if let Some(nas) = &self.nas {
@@ -190,6 +274,9 @@ impl InventoryDraft {
                 "\n[truenas]\nname         = \"{}\"\naddress      = \"{}\"\netcd_members = {votes}\n",
                 nas.name, nas.address
             ));
+            text.extend(self.truenas.map(|host| {
+                format!("runs_on = \"{host}\"\ndataset = \"/mnt/tank/hacluster\" # on your pool\nsnapshot_retention_days = 7\n")
+            }));
         }
         text
     }
@@ -200,10 +287,7 @@ mod tests {
     use super::*;
 
     fn draft(nodes: usize, witness: bool, nas: bool) -> InventoryDraft {
-        let machine = |name: &str, last: u8| Machine {
-            name: name.to_owned(),
-            address: Ipv4Addr::new(192, 168, 15, last),
-        };
+        let machine = |name: &str, last: u8| Machine::new(name, Ipv4Addr::new(192, 168, 15, last));
         let node = |at: usize| machine(&format!("node{at}"), 100 + u8::try_from(at).unwrap());
         InventoryDraft {
             cluster: "cold".to_owned(),
@@ -214,13 +298,67 @@ mod tests {
             machines: (1..=nodes).map(node).collect(),
             witness: witness.then(|| machine("witness", 13)),
             nas: nas.then(|| machine("nas", 50)),
-            vip: Some(Ipv4Addr::new(192, 168, 15, 200)),
+            truenas: None,
+            free_addresses: (200..205).map(|last| Ipv4Addr::new(192, 168, 15, last)).collect(),
+            services: Services::default(),
+            has_other_services: false,
             has_public_address: false,
             postgres: 17,
             recipient: None,
             recovery_recipient: None,
             found: None,
         }
+    }
+
+    /// Checks that `apply` would accept the inventory, and that it warns only of the missing off-site copy.
+    fn assert_ready(draft: &InventoryDraft) -> Inventory {
+        let read = draft.read().unwrap_or_else(|problems| panic!("{}\n{problems}", draft.text()));
+        let problems = read
+            .warnings()
+            .iter()
+            .chain(read.open_choices())
+            .filter(|problem| !["HAC-W101", "HAC-W241"].contains(&problem.code));
+        assert_eq!(problems.map(ToString::to_string).collect::<Vec<_>>(), [""; 0], "{}", draft.text());
+        assert!(read.has_built_in("backup") && read.has_built_in("pgbouncer") == read.cluster.ha);
+        read
+    }
+
+    fn with(components: &str, draft: InventoryDraft) -> InventoryDraft {
+        let mut services = Services::with(&components.split(',').map(str::to_owned).collect::<Vec<_>>());
+        services.hostname = services.needs_hostname().then(|| "app.example.org".to_owned());
+        services.receiver = Some(Receiver::Url("ntfy"));
+        InventoryDraft { services, ..draft }
+    }
+
+    #[test]
+    fn each_component_comes_with_what_it_needs() {
+        for component in COMPONENTS {
+            let draft = with(component, draft(3, false, false));
+            assert!(draft.text().contains(&format!("[{component}]")), "{}", draft.text());
+            assert_ready(&draft);
+        }
+    }
+
+    #[test]
+    fn a_cluster_with_truenas_and_kubernetes_is_complete() {
+        let nas = InventoryDraft { truenas: Some(Ipv4Addr::new(192, 168, 15, 49)), ..draft(3, false, true) };
+        let read = assert_ready(&with("k3s,redis,timescaledb,cloudflare,dns", nas));
+        assert!(read.metallb.enabled.on() && read.vip.ingress.is_some() && read.truenas.runs_on.is_some());
+        assert_eq!(read.votes().total(), 5);
+    }
+
+    #[test]
+    fn nodes_in_different_subnets_get_an_overlay() {
+        let subnet = Cidr::new(Ipv4Addr::new(10, 90, 0, 0), 24);
+        let mut sites =
+            InventoryDraft { subnet, gateway: None, free_addresses: Vec::new(), ..draft(3, false, false) };
+        for (machine, site) in sites.machines.iter_mut().zip(1..) {
+            machine.address = Ipv4Addr::new(203, 0, 113, 64 * site + 1);
+            machine.overlay =
+                Some(OverlaySeat { address: Ipv4Addr::new(10, 90, 0, site), site: site.into() });
+        }
+        let read = assert_ready(&with("edge", sites));
+        assert!(read.has_built_in("wireguard") && read.has_built_in("haproxy"));
     }
 
     #[test]
@@ -241,7 +379,7 @@ mod tests {
             assert_eq!(read.votes().total(), votes, "{}", draft.text());
             assert_eq!(read.postgres.fast_failover, nodes >= 2, "{}", draft.text());
             assert_eq!(read.postgres.synchronous_node_count, if votes == 5 { 2 } else { 1 });
-            assert!(read.warnings().is_empty(), "{:?}", read.warnings());
+            assert_ready(&draft);
         }
     }
 
@@ -251,48 +389,28 @@ mod tests {
         let mut draft = InventoryDraft {
             subnet,
             gateway: None,
-            vip: None,
+            free_addresses: Vec::new(),
             has_public_address: true,
             ..draft(3, false, false)
         };
         for machine in &mut draft.machines {
             machine.address = Ipv4Addr::new(203, 0, 113, machine.address.octets()[3]);
         }
-        let read = draft.read().unwrap();
-        assert!(read.firewall.enabled.on() && read.firewall.admin_sources().is_empty());
-        assert!(read.warnings().is_empty(), "{:?}", read.warnings());
+        let read = assert_ready(&draft);
+        assert!(read.firewall.drop_other_ports && read.admin_sources().is_empty());
     }
 
     #[test]
     fn generates_a_commented_inventory() {
-        insta::assert_snapshot!(InventoryDraft { postgres: 15, ..draft(2, true, false) }.text(), @r#"
-        # Inventory of the whole cluster. `hacluster explain TABLE` lists the keys of a table.
-
-        [cluster]
-        name = "cold"
-
-        [network]
-        subnet  = "192.168.15.0/24"
-        gateway = "192.168.15.1"
-
-        [ssh]
-        user = "admin"
-
-        [[node]]
-        name    = "node1"
-        address = "192.168.15.101"
-
-        [[node]]
-        name    = "node2"
-        address = "192.168.15.102"
-
+        let text = InventoryDraft { postgres: 15, ..draft(2, true, false) }.text();
+        insta::assert_snapshot!(text[text.find("# Witness").unwrap()..], @r#"
         # Witness: has an etcd vote but stores no data.
         [[node]]
         name    = "witness"
         address = "192.168.15.13"
         roles   = ["-postgres", "-patroni", "-keepalived"]
 
-        # Applications connect to this virtual IP, which follows the primary. Keep it outside
+        # Clients connect to these virtual IPs, which move to a healthy node. Keep them outside
         # your router's DHCP range.
         [vip]
         database = "192.168.15.200"
@@ -308,6 +426,15 @@ mod tests {
         [[postgres.database]]
         name  = "app"
         owner = "app"
+
+        [pgbouncer]
+
+        # Daily backups, with a weekly restore test. For an off-site copy, see `hacluster explain backup.offsite`.
+        [backup]
+        host = "node2"
+
+        # `hacluster explain ports` shows who can reach each port.
+        [firewall]
         "#);
     }
 }
