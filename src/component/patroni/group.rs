@@ -50,6 +50,16 @@ pub(crate) fn has_unpublished_lag(host: Option<&str>, view: &View) -> bool {
         .any(|other| host.is_none_or(|host| host == other) && patroni.is_healthy(other))
 }
 
+const NOT_SYNCHRONOUS: &str = "is not the synchronous standby";
+
+/// Returns whether the standby is about to become a candidate, as within one of Patroni's loops after its restart.
+fn is_joining_quorum(host: &str, view: &View) -> bool {
+    let patroni = &view.services.patroni;
+    SynchronousSettings::from_view(patroni).is_some_and(|mode| mode.is_quorum)
+        && patroni.statuses[host]["tags"]["nosync"] != true
+        && assess_candidate(host, view).is_err_and(|reason| reason == NOT_SYNCHRONOUS)
+}
+
 /// Returns the priority and lag of a standby that may take over now, or the reason why it may not.
 fn assess_candidate(host: &str, view: &View) -> Result<(u64, u64), String> {
     let patroni = &view.services.patroni;
@@ -71,7 +81,7 @@ fn assess_candidate(host: &str, view: &View) -> Result<(u64, u64), String> {
         None => Err("has an unknown replication lag".to_owned()),
         Some(lag) if lag > MAX_CANDIDATE_LAG => Err(format!("lags by {lag} bytes")),
         Some(_) if is_synchronous && !row.is_some_and(is_synchronous_standby) => {
-            Err("is not the synchronous standby".to_owned())
+            Err(NOT_SYNCHRONOUS.to_owned())
         }
         Some(lag) => Ok((priority, lag)),
     }
@@ -234,7 +244,12 @@ impl Group for PatroniGroup {
         let has_healthy_node = others().any(|other| {
             !is_last_resort(other) && patroni.is_healthy(other) && !patroni.obstacles.contains_key(other)
         });
-        for other in others().filter(|other| !(has_healthy_node && is_last_resort(other))) {
+        let awaits_node = others()
+            .any(|other| !is_last_resort(other) && !has_backups(other) && is_joining_quorum(other, view));
+        let is_passed_over = |other: &String| {
+            (has_healthy_node && is_last_resort(other)) || (awaits_node && has_backups(other))
+        };
+        for other in others().filter(|other| !is_passed_over(other)) {
             match assess_candidate(other, view) {
                 Ok((priority, lag)) => candidates.push((u64::MAX - priority, has_backups(other), lag, other)),
                 Err(reason) => rejections.push(format!("{other} {reason}")),

@@ -34,7 +34,8 @@ def emit_units(names: list[str]) -> None:
     for unit in units:
         emit("hacluster_unit_active", unit["ActiveState"] in ("active", "reloading"), unit=unit["Id"])
     for job in show([unit["Triggers"] for unit in units if unit["Id"].endswith(".timer") and unit["Triggers"]]):
-        emit("hacluster_job_failed", job["Result"] != "success", unit=job["Id"])
+        has_failed = job["Result"] != "success" or Path(f"/run/{job['Id']}.failed").exists()
+        emit("hacluster_job_failed", has_failed, unit=job["Id"])
         # systemd resets the result at boot, and when the job starts again.
         has_ended = job["ActiveState"] in ("inactive", "failed") and job["InactiveEnterTimestampMonotonic"] != "0"
         emit("hacluster_job_unfinished", not has_ended, unit=job["Id"])
