@@ -85,6 +85,7 @@ login() {
     local port own
     port=$(hacluster output app.web.upstreams | grep -o '[0-9]*$')
     from_container node1 192.168.15.102 "$port"
+    printf lovelace-1815-12-10 | hacluster secrets set ada
     cp "$HACLUSTER_FILE" open.toml
     sed -i 's|^health .*|&\nbasic_auth.ada = "secret://ada"|; s/^\[firewall\]/&\ndrop_other_ports = false/' "$HACLUSTER_FILE"
     apply
