@@ -80,6 +80,7 @@ def in_memory_file(text: str) -> Iterator[int]:
 class Repository:
     def __init__(self, settings: Json) -> None:
         self.settings = settings
+        self.has_responded = False
 
     def ssh_key(self) -> Path:
         """Returns the key of the PostgreSQL backups if this node has one, because that key is authorized already."""
@@ -111,6 +112,7 @@ class Repository:
                 raise Failure(f"the repository did not respond within {timeout} s. {last_line}".strip()) from None
         if result.returncode:
             raise error_of(result.returncode, result.stderr)
+        self.has_responded = True
         return result.stdout or ""
 
     def query(self, *arguments: str, seconds: int = QUERY_SECONDS) -> str:
@@ -118,6 +120,9 @@ class Repository:
 
     def run(self, *arguments: str, lock_seconds: int = LOCK_SECONDS, stdout: int = subprocess.PIPE) -> str:
         """Runs a long command, and waits while another node has locked the repository."""
+        # Such a command has no time limit, so it would wait for a server that is down.
+        if not self.has_responded:
+            self.query("cat", "config")
         deadline = time.monotonic() + lock_seconds
         while True:
             try:

@@ -445,6 +445,15 @@ COMMANDS = ["guard", "accept", "back-up", "resume", "test", "fetch", "stop", "re
 COMMANDS += ["backups", "has-run", "report"]
 
 
+def open_repository(settings_file: Path) -> None:
+    """New settings that leave the repository as it is do not need it, so they can be applied while it is down."""
+    store = Store(settings_file)
+    installed = CONFIG / f"{store.name}.json"
+    is_update = installed.exists() and installed != settings_file
+    if not (is_update and read_object(installed)["repository"] == store.settings["repository"]):
+        store.repository.open_or_create()
+
+
 def main(arguments: list[str]) -> str | None:
     if len(arguments) < 2 or arguments[0] not in [*COMMANDS, "init"]:
         return f"usage: hacluster-data {'|'.join(COMMANDS)} STORE"
@@ -452,7 +461,7 @@ def main(arguments: list[str]) -> str | None:
     os.chdir("/")
     with exit_on(Failure, OSError):
         if arguments[0] == "init":
-            Store(Path(arguments[1])).repository.open_or_create()
+            open_repository(Path(arguments[1]))
         elif (settings_file := CONFIG / f"{arguments[1]}.json").exists():
             getattr(Store(settings_file), arguments[0].replace("-", "_"))(*arguments[2:])
         else:

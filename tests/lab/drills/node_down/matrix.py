@@ -26,6 +26,7 @@ ARGUMENTS = {
     "node add": "node4 192.168.15.104",
     "node remove": "{replica}",
 }
+MAX_SECONDS = 300
 PLACEHOLDERS = {"APP": "web", "NODE": "{replica}", "COMMAND": "true", "FAULT": "kill-leader"}
 STATE = """find /etc /usr/local -type f -printf '%p %T@\\n' | sort; head -n 1 /var/lib/postgresql/*/cold/postmaster.pid
 docker ps --format '{{.ID}} {{.Names}}' | grep -v job-; etcdctl get /hac/cold/leader; etcdctl get /hac/cold/config"""
@@ -54,7 +55,8 @@ def attempt(*arguments):
     result = run("hacluster", *arguments)
     output, changes = result.stdout + result.stderr, before ^ state()
     is_unfinished = re.search(f"(?m)^(cluster|{'|'.join(NODES)})/.*: deferred", output)
-    if "Usage:" in output or is_unfinished or (result.returncode not in (0, 2, 4) and changes):
+    is_stuck = time.monotonic() - began > MAX_SECONDS
+    if "Usage:" in output or is_unfinished or is_stuck or (result.returncode not in (0, 2, 4) and changes):
         outcome = "fault"
     else:
         outcome = "refused" if re.search("(?m)^error", result.stderr) and not changes else "proceeded"
