@@ -156,6 +156,22 @@ fn synchronous_replication_limits_the_survivable_losses() {
 }
 
 #[test]
+fn the_nas_and_its_backups_die_with_truenas() {
+    let example = include_str!("../inventories/cold-storage.toml");
+    let project = TestProject::new(example);
+    assert!(outcome_without(&project, "truenas,node1", "PostgreSQL").starts_with("no writes"));
+    assert!(outcome_without(&project, "truenas", "backup").starts_with("no backups"));
+    assert!(outcome_without(&project, "node1", "ingress").starts_with("the URL works again"));
+    assert!(outcome_without(&project, "node1,node2", "ingress").starts_with("the URL can be down"));
+    assert!(project.run(&["explain", "data"]).out.contains("commits since the last off-site copy"));
+
+    let mut tables: toml::Table = example.parse().unwrap();
+    tables["backup"] = toml::toml! { repository = "sftp" host = "truenas" path = "/mnt/tank/backups" }.into();
+    let data = TestProject::new(&tables.to_string()).run(&["explain", "data"]).out;
+    assert!(data.contains("everything: truenas also has the backups"), "{data}");
+}
+
+#[test]
 fn a_long_election_timeout_raises_the_predicted_downtime() {
     let project = TestProject::new(&VALID_INVENTORY.replace("[etcd]\n", "[etcd]\nelection_timeout = 5000\n"));
     let output = project.run(&["explain", "faults"]).out;

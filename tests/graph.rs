@@ -112,6 +112,6 @@ fn topology_of_a_full_cluster_has_every_link() {
     "PostgreSQL" "synchronous replication": can be primary, can be primary, can be primary, can be primary
     "etcd" "quorum 3 of 5": 1 vote, 1 vote, 1 vote, 2 votes
     "Kubernetes" "quorum 2 of 3": 1 vote, 1 vote, 1 vote
-    "Backups and WAL" "to truenas": source, source, source, source
+    "Backups and WAL" "to nas, copied to S3": source, source, source, repository
     "#);
 }

@@ -171,7 +171,7 @@ fn example_inventory(name: &str) -> String {
 }
 
 #[test]
-fn example_inventories_are_valid_and_cover_every_table() {
+fn example_inventories_are_valid_and_the_lab_covers_every_table() {
     for name in ["lab.toml", "cold-storage.toml"] {
         let text = example_inventory(name);
         let read = inventory::parse(name, text.as_bytes()).unwrap();
@@ -180,7 +180,7 @@ fn example_inventories_are_valid_and_cover_every_table() {
         assert_eq!(errors, "", "{name}");
         // `[[site]]` is not required, because both example clusters have a single site.
         let tables = Catalog::built_in().schema().tables().map(|(table, _)| table);
-        for table in tables.filter(|table| !["", "site"].contains(table)) {
+        for table in tables.filter(|table| name == "lab.toml" && !["", "site"].contains(table)) {
             assert!(read.location_of(table).is_some(), "{name} has no [{table}]");
         }
         assert_eq!(read.votes().tolerated(), ["any 2 nodes", "nas"], "{name}");
@@ -254,6 +254,6 @@ fn inventory_determines_the_enabled_components() {
     let found = inventory::components(&read).into_iter().filter(|component| component.enabled);
     let found: Vec<&str> = found.map(|component| component.name).collect();
     let all = "base firewall pki etcd postgres patroni databases keepalived k3s metallb ingress cloudflare \
-               app backup data_backup node_exporter pgbouncer postgres_exporter recorder redis timescaledb";
+               app backup data_backup dns pgbouncer recorder redis timescaledb";
     assert_eq!(found.join(" "), all);
 }

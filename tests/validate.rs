@@ -93,13 +93,12 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
         .unwrap();
         project
     };
-    let seed = include_str!("../inventories/cold-storage.toml").replace("~/.ssh/id_ed25519", "");
-    let seed = seed.replace("key      = \"\"", "");
+    let seed = include_str!("../inventories/cold-storage.toml");
     let fine = [
         create_project(&user("app2", "postgres-app2")),
-        create_project(&seed),
+        create_project(seed),
         TestProject::new(&user("app2", "postgres-app2")),
-        TestProject::new(&seed),
+        TestProject::new(seed),
     ];
     for project in &fine {
         let errors: Vec<String> =

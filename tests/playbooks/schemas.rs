@@ -67,13 +67,11 @@ pub(super) fn validate_objects(objects: &str) -> String {
 #[test]
 fn every_rendered_field_is_in_the_kubernetes_schema() {
     let text = include_str!("../../inventories/cold-storage.toml");
-    let text = text.replace("[app]\n", "[[app]]\nnames = [\"app.example.org\"]\n").replace(
+    let text = text.replace("[[app]]\n", "[[app]]\nnames = [\"app.example.org\"]\n").replace(
         "hostnames   = [\"app.example.org\"]",
         "hostnames   = [\"app.example.org\", \"shop.example.org\"]",
     );
-    let text = text
-        .replace("[job]\nenabled  = false", "[job]\ncommand = [\"cleanup\"]")
-        .replace("app      = \"app\"", "app = \"shop\"");
+    let text = text + "[job]\nname = 'cleanup'\napp = 'shop'\nschedule = '03:30'\ncommand = ['cleanup']\n";
     let inventory = inventory::parse("cluster.toml", format!("{text}{EXTRA_APP}").as_bytes());
     let objects =
         rendered_objects(&Cluster::from_inventory(inventory.unwrap_or_else(|problems| panic!("{problems}"))));

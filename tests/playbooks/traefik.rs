@@ -129,7 +129,7 @@ fn traefik_applies_the_http_options_of_an_application() {
     let options =
         "rate_limit = 1\nsecurity_headers = true\nsticky = true\ncors_origins = [\"https://a.example/\"]";
     let text = example_inventory("cold-storage.toml").source().text.clone();
-    let text = text.replace("\n[app]\n", &format!("\n[app]\n{options}\n"));
+    let text = text.replace("\n[[app]]\n", &format!("\n[[app]]\n{options}\n"));
     let text = text.replace("\n[cloudflare]\n", "\n[cloudflare]\nenabled = false\n");
     let inventory = inventory::parse("options.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}"));
     let ingress = IngressFixture::start_with(&rendered_objects(&Cluster::from_inventory(inventory)));

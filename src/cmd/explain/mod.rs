@@ -71,13 +71,21 @@ fn fault_tolerance(workspace: &Workspace) -> FaultsReport {
     sections::fault_tolerance(&workspace.inventory, services::placements(workspace))
 }
 
-/// Resolves the values of `--without`, each a node or a failure domain such as `site=fsn`, to nodes.
+/// Resolves the values of `--without`, each a node or a failure domain such as `site=fsn`, to nodes. A
+/// machine takes its guests with it.
 fn resolve_lost_nodes<'a>(
     hosts: &'a [Host],
     faults: &'a FaultsReport,
     names: &[String],
 ) -> Result<Vec<&'a str>, Failure> {
-    let nodes = hosts.iter().map(|host| (host.name.clone(), vec![host.name.as_str()]));
+    let fails_with = |machine: &Host, host: &Host| {
+        host.name == machine.name
+            || (machine.is_truenas() && host.is_nas)
+            || host.failure_domains.get("hypervisor") == Some(&machine.name)
+    };
+    let names_lost_with =
+        |machine| hosts.iter().filter(move |host| fails_with(machine, host)).map(|host| host.name.as_str());
+    let nodes = hosts.iter().map(|machine| (machine.name.clone(), names_lost_with(machine).collect()));
     let domains = faults.domains.iter().map(|loss| &loss.domain);
     let domains = domains.map(|domain| (format!("{}={}", domain.kind, domain.name), domain.host_names()));
     let known: Vec<(String, Vec<&str>)> = nodes.chain(domains).collect();

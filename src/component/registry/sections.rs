@@ -89,6 +89,7 @@ pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {
 pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<LossOutcome> {
     [
         patroni::losses::outcomes_without,
+        k3s::losses::outcomes_without,
         pgbackrest::losses::outcomes_without,
         redis::losses::outcomes_without,
         sentinel::losses::outcomes_without,

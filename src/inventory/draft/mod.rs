@@ -275,7 +275,8 @@ impl InventoryDraft {
                 nas.name, nas.address
             ));
             text.extend(self.truenas.map(|host| {
-                format!("runs_on = \"{host}\"\ndataset = \"/mnt/tank/hacluster\" # on your pool\nsnapshot_retention_days = 7\n")
+                format!("runs_on = \"{host}\"\ndataset = \"/mnt/tank/hacluster\" # on your pool\nsnapshot_retention_days = 7\n\
+                     \n# Lets the NAS serve alone if the nodes fail minutes apart.\n[etcd]\nlast_man_standing = true\n")
             }));
         }
         text
