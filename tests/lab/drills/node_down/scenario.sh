@@ -136,6 +136,9 @@ power_on() {
     prints 0 '<>' on "$1" 'echo "<$(docker ps -qf name=app-web)>"'
     apply
     is_converged
+    # `status` reports the attempts that failed without the backup host, until they are repeated.
+    hacluster data backup
+    hacluster data test
     eventually hacluster status
     kill "$LOAD"
     prints 1 '' grep -v ' ok$' requests.log
