@@ -87,6 +87,42 @@ fn assess_candidate(host: &str, view: &View) -> Result<(u64, u64), String> {
     }
 }
 
+/// Returns the standby that should take over from the leader `host`.
+fn best_successor<'v>(host: &str, view: &'v View) -> Result<&'v str, Refusal> {
+    let patroni = &view.services.patroni;
+    let mut candidates: Vec<(u64, bool, u64, &str)> = Vec::new();
+    let mut rejections = Vec::new();
+    // A NAS may become the leader only if no node is healthy. If a node is merely lagging, the
+    // switchover waits for that node.
+    let is_last_resort = |other: &String| patroni.statuses[other]["tags"]["noloadbalance"] == true;
+    // The primary and the repository should not fail together.
+    let has_backups = |other: &String| patroni.statuses[other]["tags"]["backup_host"] == true;
+    let others = || patroni.statuses.keys().filter(|other| *other != host);
+    let has_healthy_node = others().any(|other| {
+        !is_last_resort(other) && patroni.is_healthy(other) && !patroni.obstacles.contains_key(other)
+    });
+    let awaits_node =
+        others().any(|other| !is_last_resort(other) && !has_backups(other) && is_joining_quorum(other, view));
+    let is_passed_over =
+        |other: &String| (has_healthy_node && is_last_resort(other)) || (awaits_node && has_backups(other));
+    for other in others().filter(|other| !is_passed_over(other)) {
+        match assess_candidate(other, view) {
+            Ok((priority, lag)) => candidates.push((u64::MAX - priority, has_backups(other), lag, other)),
+            Err(reason) => rejections.push(format!("{other} {reason}")),
+        }
+    }
+    let Some((.., to)) = candidates.into_iter().min() else {
+        let reasons = if rejections.is_empty() {
+            "no other Patroni member could be probed".to_owned()
+        } else {
+            rejections.join(", ")
+        };
+        let message = format!("no replica can take over from {host}: {reasons}");
+        return Err(Refusal::new(RefusalReason::NoSuccessor, message));
+    };
+    Ok(to)
+}
+
 /// The Patroni cluster as a group: one leader, and replicas that stream from it.
 #[derive(Debug)]
 pub(crate) struct PatroniGroup;
@@ -233,37 +269,7 @@ impl Group for PatroniGroup {
         if let Some(refusal) = pause_refusal(patroni) {
             return Err(refusal);
         }
-        let mut candidates: Vec<(u64, bool, u64, &str)> = Vec::new();
-        let mut rejections = Vec::new();
-        // A NAS may become the leader only if no node is healthy. If a node is merely lagging, the
-        // switchover waits for that node.
-        let is_last_resort = |other: &String| patroni.statuses[other]["tags"]["noloadbalance"] == true;
-        // The primary and the repository should not fail together.
-        let has_backups = |other: &String| patroni.statuses[other]["tags"]["backup_host"] == true;
-        let others = || patroni.statuses.keys().filter(|other| *other != host);
-        let has_healthy_node = others().any(|other| {
-            !is_last_resort(other) && patroni.is_healthy(other) && !patroni.obstacles.contains_key(other)
-        });
-        let awaits_node = others()
-            .any(|other| !is_last_resort(other) && !has_backups(other) && is_joining_quorum(other, view));
-        let is_passed_over = |other: &String| {
-            (has_healthy_node && is_last_resort(other)) || (awaits_node && has_backups(other))
-        };
-        for other in others().filter(|other| !is_passed_over(other)) {
-            match assess_candidate(other, view) {
-                Ok((priority, lag)) => candidates.push((u64::MAX - priority, has_backups(other), lag, other)),
-                Err(reason) => rejections.push(format!("{other} {reason}")),
-            }
-        }
-        let Some((.., to)) = candidates.into_iter().min() else {
-            let reasons = if rejections.is_empty() {
-                "no other Patroni member could be probed".to_owned()
-            } else {
-                rejections.join(", ")
-            };
-            let message = format!("no replica can take over from {host}: {reasons}");
-            return Err(Refusal::new(RefusalReason::NoSuccessor, message));
-        };
+        let to = best_successor(host, view)?;
         Ok(Some(switchover_between(patroni.member_name(host).to_owned(), patroni.member_name(to).to_owned())))
     }
 

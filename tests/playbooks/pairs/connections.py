@@ -145,6 +145,8 @@ def lan_sources(cluster, networks):
 def declared_sources(cluster, port):
     variables = cluster.variables
     ssh_from, admin_from = variables["firewall"]["ssh_from"], variables["firewall"]["admin_from"]
+    if admin_from is None and "0.0.0.0/0" in ssh_from:
+        admin_from = variables["computed"]["subnets"] if variables["firewall"]["lan"] == "subnet" else []
     for clients in port["clients"]:
         if role := re.fullmatch(r'Role\("(.*)"\)', clients):
             yield from (node.address for node in cluster.with_role(role[1]))
