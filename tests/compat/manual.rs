@@ -59,7 +59,10 @@ fn every_example_is_still_valid() {
         // The upgrade step for a Redis without `persistence`.
         let is_open = !text.contains("persistence");
         let chosen = text.replacen("[redis]\n", "[redis]\npersistence = 'cache'\n", is_open.into());
-        write(&project, path, &chosen);
+        // The upgrade step for a database without backups.
+        let lacks_backups =
+            text.contains("[postgres]") && !text.contains("[backup]") && !text.contains("extends");
+        write(&project, path, &(chosen + if lacks_backups { "\n[backup]\nenabled = false\n" } else { "" }));
     }
     let is_example = |path: &&String| {
         path.matches('/').count() == 1 && Path::new(path).extension() == Some("toml".as_ref())
