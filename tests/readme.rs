@@ -60,6 +60,19 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
     assert_toml_blocks_parse(all_documents());
 }
 
+#[test]
+fn apply_accepts_every_complete_inventory_in_the_guides() {
+    let mut inventories = 0;
+    for (name, text) in pages_in("docs/guides") {
+        for block in fenced_blocks(&text, "toml").iter().filter(|block| block.contains("[cluster]")) {
+            let inventory = inventory::parse(&name, block.as_bytes()).unwrap();
+            assert!(inventory.open_choices().is_empty(), "{name}: {:?}", inventory.open_choices());
+            inventories += 1;
+        }
+    }
+    assert!(inventories >= 4, "{inventories}");
+}
+
 pub(crate) fn assert_toml_blocks_parse(pages: impl IntoIterator<Item = (String, String)>) {
     let first = fenced_blocks(&read_page("README.md"), "toml").remove(0);
     let of_page = |(name, text): (String, String)| {
