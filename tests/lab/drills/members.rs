@@ -143,9 +143,13 @@ fn replace_dead_node(stage: &mut Stage, cluster: &ClusterClient) -> Result<Strin
 /// Stops the inserter and returns the longest downtime after `since`, in seconds. Fails if the
 /// downtime exceeds 5 seconds or an acknowledged row was lost.
 pub(super) fn ensure_writes_continued(inserter: Inserter, since: f64) -> Result<f64> {
+    ensure_writes_resumed(inserter, since, 5.0)
+}
+
+pub(super) fn ensure_writes_resumed(inserter: Inserter, since: f64, max_gap: f64) -> Result<f64> {
     let log = inserter.finish()?;
     let (lost, gap) = (log.lost(since).0, log.longest_gap(since)?);
     ensure!(lost == 0, "{lost} acknowledged rows are lost");
-    ensure!(gap <= 5.0, "writes stopped for {gap:.1} s");
+    ensure!(gap <= max_gap, "writes stopped for {gap:.1} s");
     Ok(gap)
 }

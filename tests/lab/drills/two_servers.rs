@@ -1,7 +1,7 @@
 //! Drill for two servers without a witness: the loss of the replica, and manual failovers in both directions.
 
 use super::growth::{self, add_nodes, apply_under_load, create_single_node, wait_for_members};
-use super::members::ensure_writes_continued;
+use super::members::ensure_writes_resumed;
 use crate::command::{Result, ensure, wait_for};
 use crate::fixture::StartState;
 use crate::inserter::{Inserter, unix_time};
@@ -34,7 +34,8 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
     apply_under_load(stage, &mut growing, &SERVERS)?;
     expect_refusal(stage, &["node2"], "node1 is the primary")?;
 
-    let gap = lose_replica(stage)?;
+    // Commits wait until etcd is rebuilt and Patroni has dropped the synchronous standby.
+    let gap = lose_replica(stage, 20.0)?;
     let there = monitored(stage, lose_primary)?;
     resolve_false_confirmation(stage)?;
     let back = monitored(stage, lose_isolated_primary)?;
@@ -42,10 +43,14 @@ fn two_servers(stage: &mut Stage) -> Result<String> {
     let history = stage.expect(0, &["history"])?.stdout;
     ensure!(history.contains("failover node1 --powered-off node2"), "{history}");
 
+    stage.workdir.edit("[postgres]", "[postgres]\nsynchronous = false")?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    let asynchronous_gap = lose_replica(stage, 5.0)?;
+
     add_nodes(stage, &growing, &["node3"])?;
     apply_under_load(stage, &mut growing, &["node1", "node2", "node3"])?;
     stage.lab.on_all(&SERVERS, "! systemctl is-active -q etcd-pair")?;
-    Ok(format!("replica lost: gap {gap:.1} s; {there}; {back}"))
+    Ok(format!("replica lost: gap {gap:.1} s, asynchronous {asynchronous_gap:.1} s; {there}; {back}"))
 }
 
 /// Runs `work` while both servers are sampled for a second primary.
@@ -90,7 +95,7 @@ fn write_alone(stage: &Stage, host: &str, id: i32) -> Result {
     })
 }
 
-fn lose_replica(stage: &mut Stage) -> Result<f64> {
+fn lose_replica(stage: &mut Stage, max_gap: f64) -> Result<f64> {
     let inserter = Inserter::start(stage)?;
     let started_at = unix_time();
     let faults: [[&[&str]; 2]; 2] =
@@ -102,12 +107,13 @@ fn lose_replica(stage: &mut Stage) -> Result<f64> {
         stage.lab.control(repair)?;
         expect_primary(stage, "node1")?;
     }
-    ensure_writes_continued(inserter, started_at)
+    ensure_writes_resumed(inserter, started_at, max_gap)
 }
 
 fn lose_primary(stage: &mut Stage) -> Result<String> {
     let mut page = DocPage::read_section(GUIDE, "Two servers without a witness")?;
     let inserter = Inserter::start(stage)?;
+    wait_for("a synchronous standby", seconds(30), seconds(1), || stage.expect(0, &["status"]).map(drop))?;
     stage.lab.control(&["kill", "node1"])?;
     let killed_at = unix_time();
     wait_for("the advice to fail over", seconds(60), seconds(1), || {
@@ -122,8 +128,7 @@ fn lose_primary(stage: &mut Stage) -> Result<String> {
     expect_primary(stage, "node2")?;
     let log = inserter.finish()?;
     let (lost, _) = log.lost(killed_at);
-    // Asynchronous replication may lose the last second, at ten rows per second.
-    ensure!(lost <= 10, "{lost} acknowledged rows are lost");
+    ensure!(lost == 0, "{lost} acknowledged rows are lost");
     page.run(stage, "hacluster status")?;
     page.run_typing(stage, "hacluster switchover", &["yes"])?;
     expect_primary(stage, "node1")?;
