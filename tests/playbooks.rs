@@ -60,12 +60,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use hacluster::component::k3s::manifest::Manifest;
+use hacluster::facts::View;
 use hacluster::facts::{Facts, HostIdentity, Interface};
 use hacluster::inventory::{self, Inventory};
 use hacluster::plan::graph::{Edge, Graph, GraphNode};
 use hacluster::playbook::expand::{Resource, expand};
 use hacluster::playbook::render::Renderer;
-use hacluster::playbook::resource::Kind;
+use hacluster::playbook::resource::{Kind, ResolveError};
 use hacluster::playbook::{self, Playbook, StepKind};
 use hacluster::secrets::Secrets;
 
@@ -150,6 +151,14 @@ impl Cluster {
         let mut facts = self.facts(&resource.hosts[0]);
         change(&mut facts);
         self.resolve(resource, &facts)
+    }
+
+    /// Resolves the resource `id`, after the probes have found `values` for the name in its `observed`.
+    fn resolved_with(&self, id: &str, name: &str, values: &[&str]) -> Result<Kind, ResolveError> {
+        let resource = self.resources.iter().find(|r| r.id == id).unwrap_or_else(|| panic!("no {id}"));
+        let observed = [(name.to_owned(), values.iter().map(ToString::to_string).collect())].into();
+        let view = View { now: NOW, observed, ..View::default() };
+        resource.resolve_in(&self.renderer, Some(&self.secrets), &self.facts(&resource.hosts[0]), &view)
     }
 
     /// Returns the rendered content of a file, with each secret replaced by its name.
@@ -320,4 +329,12 @@ fn each_application_has_its_own_manifest() {
         assert!(text.contains(own) && !text.contains(other), "{text}");
         assert_eq!(text.contains("DATABASE_URL"), name == "shop");
     }
+}
+
+/// Returns a shell whose temporary directory is read-only, as it is for a guard in a plan.
+fn without_temporary_files(dir: &std::path::Path) -> std::process::Command {
+    let script = r#"mkdir -p "$TMPDIR" && mount -t tmpfs -o ro none "$TMPDIR" && exec sh "$@""#;
+    let mut command = std::process::Command::new("unshare");
+    command.args(["-rm", "sh", "-c", script, "sh"]).env("TMPDIR", dir.join("tmp"));
+    command
 }

@@ -19,6 +19,7 @@ sub section {
 
 sub lines { open my $file, '<', $_[0] or return; chomp(my @lines = <$file>); @lines }
 sub first { (lines @_)[0] // '' }
+sub print_match { print map { "$_\n" } first($_[0]) =~ $_[1]; 0 }
 sub names { opendir my $folder, $_[0] or return; sort grep { !/^\./ } readdir $folder }
 
 # How a piece of work ended: 0, 1 where it died, 124 where its time ran out.

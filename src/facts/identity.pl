@@ -20,6 +20,7 @@ sub identity {
     my $is_unprivileged = grep { !/^\s*0\s+0\s+4294967295$/ } lines('/proc/self/uid_map');
     print map { /^CapBnd:\s*(.*)/ ? 'caps=' . ($is_unprivileged ? 0 : $1) . "\n" : () } lines('/proc/1/status');
     print map { -d "/sys/class/net/$_" ? "interface=$_\n" : () } names('/sys/class/net');
+    print map { first("/etc/ssh/$_") =~ /^(\S+ \S+)/ ? "ssh_key=$1\n" : () } grep { /^ssh_host_.*[.]pub$/ } names('/etc/ssh');
     runs();
     disks();
     hardware();

@@ -33,6 +33,9 @@ pub struct HostIdentity {
     pub systemd: bool,
     pub watchdog: bool,
     pub interfaces: Vec<Interface>,
+    /// The type and the Base64 text of each public host key of the SSH server.
+    #[serde(skip)]
+    pub ssh_keys: Vec<String>,
     /// The file systems that hacluster writes to.
     #[serde(skip)]
     pub disks: Vec<Disk>,

@@ -46,6 +46,7 @@ pub(super) fn parse_identity<'a>(rows: impl Iterator<Item = &'a str>) -> HostIde
             "watchdog" => found.watchdog = true,
             // CAP_SYS_TIME is bit 25 (linux/capability.h).
             "caps" => found.can_set_clock = u64::from_str_radix(&value, 16).is_ok_and(|c| c >> 25 & 1 == 1),
+            "ssh_key" => found.ssh_keys.push(value),
             "address" => found.add_address(&value),
             "interface" => drop(found.interface_mut(&value)),
             "disk" => found.add_disk(&value),

@@ -21,6 +21,8 @@ pub struct View {
     pub state_file_hashes: BTreeMap<String, BTreeSet<String>>,
     /// The hosts that have each IP address.
     pub addresses: BTreeMap<String, Vec<String>>,
+    /// The public values that one host has and the files of others need, by the name in a file's `observed`.
+    pub observed: BTreeMap<String, Vec<String>>,
 }
 
 impl View {
@@ -36,6 +38,8 @@ impl View {
                     view.state_file_hashes.entry(path.to_string()).or_default().insert(hash.clone());
                 }
             }
+            view.observed.insert(format!("ssh_keys.{host}"), facts.identity.ssh_keys.clone());
+            view.observed.extend(facts.services.observed());
             let is_unreachable = view.unreachable.contains(host);
             view.services.add(host, &facts.services, is_unreachable);
         }

@@ -149,7 +149,7 @@ impl<'a> ChangeExplainer<'a> {
 
     fn desired_fields(&self, step: &Resource, facts: &Facts) -> Result<Option<Fields>, ResolveError> {
         let (renderer, secrets) = (&self.workspace.renderer, self.workspace.secrets.as_deref());
-        let kind = step.resolve(renderer, secrets, facts, self.observed.view.now)?;
+        let kind = step.resolve_in(renderer, secrets, facts, &self.observed.view)?;
         Ok(kind.manage().desired_state())
     }
 

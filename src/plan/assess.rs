@@ -86,10 +86,17 @@ impl Planner<'_> {
         let facts = observed.facts.get(host).unwrap_or(&no_facts);
         let (id, kind) = (resource.id.clone(), resource.kind.clone());
         let mut assessment = Assessment::new(index, id, host, kind, Change::None);
-        match resource.resolve(self.renderer, self.secrets, facts, observed.view.now) {
+        match resource.resolve_in(self.renderer, self.secrets, facts, &observed.view) {
             Ok(kind) => assessment.kind = kind,
             Err(ResolveError::NoSecrets) => assessment.lacks_secrets = true,
             Err(ResolveError::Render(problems)) => return Err(problems),
+            // An existing file stays as it is while the node with its value is down.
+            Err(error @ ResolveError::NotObserved(_)) => {
+                if resource.kind.manage().actual_state(facts, &observed.view) == ActualState::Absent {
+                    assessment.change = Change::Late(error.to_string());
+                }
+                return Ok(assessment);
+            }
             Err(error @ (ResolveError::Pki(_) | ResolveError::Io(_) | ResolveError::Password(..))) => {
                 assessment.change = Change::Unreadable(error.to_string());
                 return Ok(assessment);
@@ -106,12 +113,7 @@ impl Planner<'_> {
             return Ok(assessment);
         }
         if matches!(change, Change::Create(_) | Change::Update(_)) {
-            lint_content(resource, &assessment.kind, facts, self.renderer, self.secrets)?;
-            if let Kind::File(file) = &mut assessment.kind {
-                let template =
-                    file.template.as_ref().and_then(|name| self.renderer.text(name)).unwrap_or_default();
-                file.classify_change(&change, facts, template, |line| self.renderer.has_line(line));
-            }
+            self.inspect_content(resource, &mut assessment.kind, &change, facts)?;
         }
         if let ActualState::Fields(fields) = have {
             assessment.retention_reason = orphan_retention_reason(&assessment.kind, facts).map(ArcStr::from);
@@ -120,6 +122,23 @@ impl Planner<'_> {
         assessment.change = change;
         assessment.compact(&resource.kind);
         Ok(assessment)
+    }
+
+    /// Lints the content that `change` writes, and finds out why a file changes.
+    fn inspect_content(
+        &self,
+        resource: &Resource,
+        kind: &mut Kind,
+        change: &Change,
+        facts: &Facts,
+    ) -> Result<(), Problems> {
+        lint_content(resource, kind, facts, self.renderer, self.secrets)?;
+        if let Kind::File(file) = kind {
+            let template =
+                file.template.as_ref().and_then(|name| self.renderer.text(name)).unwrap_or_default();
+            file.classify_change(change, facts, template, |line| self.renderer.has_line(line));
+        }
+        Ok(())
     }
 }
 

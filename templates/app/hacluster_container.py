@@ -6,6 +6,7 @@ import json
 import os
 import re
 import subprocess
+from collections.abc import Iterable
 from pathlib import Path
 
 from hacluster_node import Failure, Json, capture, curl
@@ -130,20 +131,24 @@ def image_volumes(image: str) -> set[str]:
     return {os.path.normpath(path) for path in inspect("image", image).get("Config", {}).get("Volumes") or {}}
 
 
-def unmapped_volumes(settings: Settings) -> list[str]:
-    """Returns the paths at which the image keeps data in a volume that Docker deletes together with the container."""
+def unmapped_volumes(settings: Settings, declared: Iterable[str] | None = None) -> list[str]:
+    """Returns the paths at which the image keeps data in a volume that is deleted together with the container."""
     known = {os.path.normpath(path) for path in [*settings["volumes"], *settings.get("ephemeral_volumes", [])]}
-    paths = sorted(image_volumes(settings["image"]) - known)
+    paths = sorted((image_volumes(settings["image"]) if declared is None else set(declared)) - known)
     return [path for path in paths if not any(Path(path).is_relative_to(scratch) for scratch in SCRATCH_DIRECTORIES)]
+
+
+def unmapped_volume_error(image: str, path: str, remedy: str) -> Failure:
+    return Failure(
+        f"{image} keeps data in its VOLUME {path}, which every release and restart would delete. "
+        f'{remedy}, or set ephemeral_volumes = ["{path}"]'
+    )
 
 
 def refuse_unmapped_volumes(name: str, settings: Settings) -> None:
     for path in unmapped_volumes(settings):
-        raise Failure(
-            f"{settings['image']} keeps data in its VOLUME {path}, which every release and restart would delete. "
-            f'Add "{path}" = "/srv/{name}/{Path(path).name}" to `volumes` of {name}, which keeps the current data, '
-            f'or set ephemeral_volumes = ["{path}"]'
-        )
+        remedy = f'Add "{path}" = "/srv/{name}/{Path(path).name}" to `volumes` of {name}, which keeps the current data'
+        raise unmapped_volume_error(settings["image"], path, remedy)
 
 
 def user_ids(container: str, user: str) -> str:

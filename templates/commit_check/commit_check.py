@@ -87,6 +87,9 @@ class Server:
     """One run of this member's postmaster."""
 
     def __init__(self, pid: int, data: Path) -> None:
+        # After a power cut, the PID in the lock file can belong to any process.
+        if not Path(f"/proc/{pid}/cwd").samefile(data):
+            raise psutil.NoSuchProcess(pid)
         self.postmaster, self.data = psutil.Process(pid), data
         self.probe, self.voters, self.durations = CommitProbe(self.postmaster, data), VoterTracker(), Durations()
         self.acted, self.obstacle = 0.0, ""

@@ -186,8 +186,9 @@ class Store:
     # Backups.
 
     def stop_units(self) -> None:
-        units = [unit.replace("@.", "@*.") for unit in self.settings["units"]]
-        checked(execute("systemctl", "stop", *(unit for unit in units if "*" in unit or self.is_loaded(unit))))
+        patterns = (unit.replace("@.", "@*.") for unit in self.settings["units"])
+        if units := [unit for unit in patterns if "*" in unit or self.is_loaded(unit)]:
+            checked(execute("systemctl", "stop", *units))
 
     @staticmethod
     def is_loaded(unit: str) -> bool:

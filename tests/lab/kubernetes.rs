@@ -119,13 +119,13 @@ pub fn write_playbook(stage: &Stage, servers: &[Artifact], images: &[&str]) -> R
         if is_mock(servers) { MOCK_K3S_STEPS.to_owned() } else { image_preload_steps(stage, images)? };
     let steps = after.replace("after      = [", "after      = [\"ready for K3s\", \"more for K3s\", ");
     let text = format!("{before}files = [{}]\n{extra_steps}{steps}", download_entries(servers));
-    override_playbook(stage, "k3s", &text)
+    stage.workdir.write_copy("playbooks/k3s.toml", &text).map(drop)
 }
 
-/// Writes an operator playbook that replaces the built-in playbook `name`.
-pub fn override_playbook(stage: &Stage, name: &str, text: &str) -> Result {
-    std::fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|e| e.to_string())?;
-    stage.workdir.write(&format!("playbooks/{name}.toml"), text).map(drop)
+/// Writes a copy of cert-manager's playbook, in which a scenario can pin the lab's manifest.
+pub fn copy_cert_manager_playbook(stage: &Stage) -> Result {
+    let name = "playbooks/cert-manager.toml";
+    stage.workdir.write_copy(name, &read(&repository_root().join(name))?).map(drop)
 }
 
 fn download_entries(programs: &[Artifact]) -> String {

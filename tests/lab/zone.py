@@ -1,7 +1,8 @@
 """Stands in for Cloudflare: the name server of one zone, and the part of its API v4 that writes
-records for a public authority. `zone.py ADDRESS CERT KEY AUTHORITY` answers there on ports 53
+records and tunnels. `zone.py ADDRESS CERT KEY AUTHORITY` answers there on ports 53
 and 443, also as the authority, whose real directory lies at the address AUTHORITY.
 Prints a line for each record that comes or goes."""
+import base64
 import itertools
 import json
 import socket
@@ -19,7 +20,9 @@ ZONE = "example.org"
 REGIONS = ["region1.v2.argotunnel.com", "region2.v2.argotunnel.com"]
 HERE = {f"ns.{ZONE}", "api.cloudflare.com", "acme-v02.api.letsencrypt.org", *REGIONS}
 A, NS, SOA, TXT, SRV = 1, 2, 6, 16, 33
-records, numbers = {}, itertools.count(1)
+records, tunnels, numbers = {}, [], itertools.count(1)
+# The stand-in for the edge accepts only this secret, so the one that a client sends is ignored.
+TUNNEL = {"a": "account", "t": "6ff42ae2-765d-4adf-8112-31c55c1551ef", "s": base64.b64encode(b"tunnel-secret").decode()}
 
 
 def labels(name):
@@ -40,7 +43,7 @@ def found(name, kind):
         return [struct.pack("!3H", 1, 1, 7844) + labels(region) for region in REGIONS]
     if name == ZONE:
         return {NS: [labels(f"ns.{ZONE}")], SOA: [start()]}.get(kind, [])
-    texts = [one["content"].strip('"').encode() for one in records.values() if one["name"] == name]
+    texts = [one["content"].strip('"').encode() for one in records.values() if (one["name"], one["type"]) == (name, "TXT")]
     return [bytes([len(text)]) + text for text in texts] if kind == TXT else []
 
 
@@ -97,9 +100,17 @@ class Api(BaseHTTPRequestHandler):
             return self.answer(403, {"success": False, "errors": [error], "result": None})
         match [self.command, *url.path.removeprefix("/client/v4/").split("/")]:
             case ["GET", "zones"]:
-                self.result([{"id": "z1", "name": ZONE}] if asked["name"] == ZONE else [])
+                self.result([{"id": "z1", "name": ZONE, "account": {"id": "account"}}] if asked["name"] == ZONE else [])
             case ["GET", "zones", "z1", "dns_records"]:
-                self.result([one for one in records.values() if one["name"] == asked["name"]])
+                name = asked.get("name") or asked["name.exact"]
+                self.result([one for one in records.values() if one["name"] == name])
+            case ["GET", "accounts", "account", "cfd_tunnel"]:
+                self.result([one for one in tunnels if one["name"] == asked["name"]])
+            case ["POST", "accounts", "account", "cfd_tunnel"]:
+                tunnels.append({"id": TUNNEL["t"], "name": sent["name"], "status": "inactive"})
+                self.result(tunnels[-1])
+            case ["GET", "accounts", "account", "cfd_tunnel", _, "token"]:
+                self.result(base64.b64encode(json.dumps(TUNNEL).encode()).decode())
             case ["POST", "zones", "z1", "dns_records"]:
                 name = f"r{next(numbers)}"
                 records[name] = {"id": name, **sent}

@@ -486,15 +486,25 @@ fn a_promotion_queues_the_segments_that_the_archive_lacks() {
 }
 
 #[test]
-fn an_sftp_repository_uses_the_ssh_port_of_its_host() {
-    let conf = |port: u16| {
+fn an_sftp_repository_uses_the_ssh_port_and_the_keys_of_its_host() {
+    let cluster = |port: u16| {
         let store = format!(
             "[[node]]\nname = \"store\"\naddress = \"192.168.15.106\"\nport = {port}\nroles = [\"-etcd\"]"
         );
         let tables =
             format!("[backup]\nrepository = \"sftp\"\nhost = \"store\"\n{store}\n[s3]\nenabled  = false\n");
-        lab_with_backup(&tables).file_text(&format!("node1/{CONF}"))
+        lab_with_backup(&tables)
     };
+    let conf = |port| cluster(port).file_text(&format!("node1/{CONF}"));
+    for (port, host) in [(22, "192.168.15.106"), (2222, "[192.168.15.106]:2222")] {
+        let id = "node1/file:/etc/pgbackrest/known_hosts";
+        let Ok(Kind::File(file)) = cluster(port).resolved_with(id, "ssh_keys.store", &["ssh-ed25519 AAAA"])
+        else {
+            panic!("no file")
+        };
+        assert!(file.text.as_ref().unwrap().expose().ends_with(&format!("\n{host} ssh-ed25519 AAAA\n")));
+    }
+    assert!(conf(22).contains("\nrepo1-sftp-host-key-check-type=strict\n"));
     assert!(conf(2222).contains("\nrepo1-sftp-host-port=2222\n"));
     assert!(!conf(22).contains("sftp-host-port"));
 }

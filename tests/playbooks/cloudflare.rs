@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::mock_server::MockServer;
-use super::{Cluster, example_inventory};
+use super::{Cluster, example_inventory, without_temporary_files};
 
 const KUBECTL: &str = r#"#!/bin/sh
 case "$*" in
@@ -73,8 +73,9 @@ impl CloudflareFixture {
         let path_of = |name: &str| self.dir.path().join(name);
         fs::write(path_of("login"), format!("header = \"Authorization: Bearer {token}\"\n")).unwrap();
         let path = format!("{}:{}", self.dir.path().display(), std::env::var("PATH").unwrap());
-        let mut command = Command::new(path_of("cloudflare-tunnel"));
+        let mut command = without_temporary_files(self.dir.path());
         command
+            .arg(path_of("cloudflare-tunnel"))
             .arg(action)
             .env("PATH", path)
             .env("KEPT", path_of("kept"))

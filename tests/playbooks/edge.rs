@@ -74,6 +74,12 @@ hosts = ["node1", "node2"]
 [edge]
 trusted_proxies = {proxies:?}
 {keys}
+[monitoring]
+[[app]]
+name = "measured"
+image = "example.org/app:1"
+names = ["measured.example.org"]
+metrics = "/metrics"
 [[route]]
 name = "many"
 names = {names:?}

@@ -429,11 +429,7 @@ fn an_endpoint_may_be_a_url_and_a_boolean_variable_is_lower_case() {
     let cluster =
         Cluster::from_inventory(inventory::parse("cluster.toml", document.to_string().as_bytes()).unwrap());
     let all: String = render_all(&cluster).0.into_iter().map(|(_, text)| text).collect();
-    for line in [
-        "etcd-s3-endpoint: \"s3.example.org\"\n",
-        "endpoint = https://s3.example.org\n",
-        "{name: \"DEBUG\", value: \"true\"}",
-    ] {
+    for line in ["endpoint = https://s3.example.org\n", "{name: \"DEBUG\", value: \"true\"}"] {
         assert!(all.contains(line), "{line}");
     }
 }

@@ -112,11 +112,20 @@ fn a_node_needs_the_memory_cgroup() {
 }
 
 #[test]
-fn the_bucket_keeps_the_snapshots_of_every_server() {
+fn snapshots_reach_a_bucket_only_through_the_encrypted_backups() {
     let cluster = k3s_cluster("[k3s]\n", "[s3]\nendpoint = 's3.example.org'\nbucket = 'kube'\n[k3s]\n");
-    let config = cluster.file_text("node1/file:/etc/rancher/k3s/config.yaml");
-    assert!(config.contains("\netcd-snapshot-retention: 48\n"), "{config}");
-    assert!(config.contains("\netcd-s3-retention: 144\n"), "{config}");
+    assert!(!cluster.file_text("node1/file:/etc/rancher/k3s/config.yaml").contains("s3"));
+    let mut files = cluster.resources.iter().filter(|own| own.is_step("data_backup", "settings"));
+    assert!(files.any(|own| cluster.file_text(&own.id).contains("/usr/local/lib/k3s/backup dump")));
+}
+
+#[test]
+fn a_node_joins_only_with_the_hash_of_the_ca() {
+    let (cluster, id) = (k3s_cluster("", ""), "node2/file:/etc/rancher/k3s/join-token");
+    assert!(cluster.resolved_with(id, "k3s_ca", &[]).is_err());
+    let Ok(Kind::File(file)) = cluster.resolved_with(id, "k3s_ca", &["ab12"]) else { panic!("no file") };
+    let token = cluster.secrets.get("k3s-token").unwrap();
+    assert_eq!(file.text.as_ref().unwrap().expose().trim(), format!("K10ab12::server:{}", token.expose()));
 }
 
 #[test]

@@ -42,7 +42,7 @@ metallb = { enabled = true }
 ingress = { enabled = true }
 cloudflare = { enabled = true }
 app = { enabled = true, image = "example.org/app:1", migrate = ["up"] }
-backup = { enabled = true, host = "nas" }
+backup = { enabled = true, host = "nas", offsite = "04:00" }
 backup_copy = { enabled = true }
 data_backup = { enabled = true }
 redis = { hosts = ["node1", "node2", "node3"], persistence = "1s" }

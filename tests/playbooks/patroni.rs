@@ -68,6 +68,7 @@ fn patroni_settings_of_a_node_match_the_snapshot() {
             "node3": {"type": "physical", "managed_by": "hacluster"},
             "nas": {"type": "physical", "managed_by": "hacluster"}
           },
+          "ignore_slots": [{"type": "logical"}],
           "postgresql": {
             "use_pg_rewind": true,
             "use_slots": true,

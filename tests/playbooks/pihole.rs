@@ -6,8 +6,8 @@ use std::process::Command;
 
 use hacluster::inventory;
 
-use super::Cluster;
 use super::mock_server::MockServer;
+use super::{Cluster, without_temporary_files};
 
 const CLUSTER: &str = "[cluster]\nname = \"shop\"\n[network]\nsubnet = \"192.168.15.0/24\"\n\
     [[node]]\nname = \"node1\"\naddress = \"192.168.15.101\"\n\
@@ -41,7 +41,7 @@ impl PiholeFixture {
         )
         .unwrap();
         fs::write(path_of("login"), format!("{{\"password\": \"{password}\"}}")).unwrap();
-        let mut command = Command::new("sh");
+        let mut command = without_temporary_files(self.dir.path());
         command
             .arg(path_of("script"))
             .arg(action)

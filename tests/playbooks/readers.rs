@@ -31,7 +31,7 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         "backup/rclone.conf.j2" | "backup_copy/rclone.conf.j2" => {
             by_line(|line| ini(&line.replace("%(type)s", "s3")))
         }
-        _ if extension == "password" => vec![text.trim().to_owned()],
+        _ if extension == "password" || template == "k3s/join-token.j2" => vec![text.trim().to_owned()],
         "monitoring/redis.env.j2" => by_line(shell_words),
         "grafana/datasources.yaml.j2" | "coolify/compose.yaml.j2" => {
             yaml(text).iter().map(|value| expand_dollars(value)).collect()

@@ -84,6 +84,30 @@ fn every_service_that_clients_depend_on_restarts_by_itself() {
 }
 
 #[test]
+fn timescaledb_removes_its_lock_file_unless_its_server_runs() {
+    let text = inventory_with_every_component();
+    let cluster = Cluster::from_inventory(inventory::parse("cluster.toml", text.as_bytes()).unwrap());
+    let unit = cluster.resources.iter().find(|own| own.id.ends_with("/system/timescaledb.service")).unwrap();
+    let unit = cluster.file_text(&unit.id);
+    let command = unit.lines().find_map(|line| line.strip_prefix("ExecStartPre=")).unwrap();
+    let command = command.rsplit_once(' ').unwrap().0.replace("$$", "$");
+    for (directory, is_kept) in [(".", true), ("/", false)] {
+        let data = tempfile::tempdir().unwrap();
+        let script = format!("cd {directory}; echo $$ >$0/postmaster.pid; {command} $0; exit");
+        assert!(
+            Command::new("sh")
+                .args(["-c", &script])
+                .arg(data.path())
+                .current_dir(&data)
+                .status()
+                .unwrap()
+                .success()
+        );
+        assert_eq!(data.path().join("postmaster.pid").exists(), is_kept);
+    }
+}
+
+#[test]
 fn only_disruptive_actions_on_the_nodes_own_services_are_denied() {
     let cluster = Cluster::lab();
     for action in ["stop", "restart", "(restart)", "try-restart", "force-reload"] {

@@ -3,6 +3,7 @@
 use hacluster::inventory;
 use hacluster::plan::graph::{Graph, GraphNode};
 use hacluster::playbook::Phase;
+use hacluster::playbook::expand::expand_outputs;
 use hacluster::playbook::resource::Kind;
 
 use super::Cluster;
@@ -37,6 +38,17 @@ fn nodes_use_private_endpoints_only_within_their_site() {
     assert_eq!(endpoints("node1"), "192.168.1.12:51820 [2001:db8::3]:51820");
     assert_eq!(endpoints("node2"), "192.168.1.11:51820 [2001:db8::3]:51820");
     assert_eq!(endpoints("node3"), "203.0.113.7:4000");
+}
+
+#[test]
+fn the_edge_has_the_public_addresses_of_its_nodes() {
+    let cluster = cluster_with(
+        "[wireguard]\n[edge]\nhosts = ['node1', 'node2']\n[[route]]\nname = 'a'\nnames = ['a.example.org']\nupstreams = ['127.0.0.1:81']",
+    );
+    let outputs =
+        expand_outputs(&cluster.playbooks, &cluster.inventory.context(), &cluster.renderer).unwrap();
+    let addresses = outputs.iter().find(|output| output.name == "edge.addresses").unwrap();
+    assert_eq!(addresses.render(&cluster.renderer, false).unwrap(), "192.168.1.11,192.168.1.12");
 }
 
 #[test]

@@ -55,7 +55,6 @@ fn cluster_status(
             cordoned: None,
             announcers: Some(vec!["n2".to_owned()]),
             certificate: None,
-            snapshots: None,
         };
         let mut facts = Facts::default();
         change(&mut kubernetes, &mut facts);

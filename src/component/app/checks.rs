@@ -170,3 +170,23 @@ pub(crate) fn separate_volumes(inventory: &Inventory) -> Vec<Problem> {
     };
     DockerApp::all(inventory).iter().filter_map(check).collect()
 }
+
+/// Requires consent to backups of volumes that are in use, because Nomad's containers cannot stop for them.
+pub(crate) fn live_backups(inventory: &Inventory) -> Vec<Problem> {
+    let excluded = inventory.setting("data_backup.exclude").and_then(|names| names.as_array());
+    let is_open = |app: &&DockerApp<'_>| {
+        let store = format!("app-{}", app.name());
+        inventory.has_built_in("data_backup")
+            && !excluded.is_some_and(|names| names.contains(&store.into()))
+            && app.writable_directories().next().is_some()
+            && app.table.text("volume_backup") != "live"
+    };
+    let problem = |app: &DockerApp<'_>| {
+        let message =
+            "on Nomad, a backup copies these volumes while they change, which can corrupt a database file";
+        let help =
+            Hint::set("set", "volume_backup", "\"live\"").then(" if the files never change, such as uploads");
+        inventory.problem(OPEN_CHOICE, &app.table.path_of("volumes"), message).help(help)
+    };
+    DockerApp::on_nomad(inventory).iter().filter(is_open).map(problem).collect()
+}

@@ -14,9 +14,11 @@ use crate::playbook::resource::{Prerequisite, Removable, RemovalPolicy, RemovalS
 
 /// The file that configures a server without data to bootstrap or join.
 const BOOTSTRAP_FILE: &str = "/run/hacluster/k3s.initial";
-/// The number of restarts after which joining the cluster counts as failed permanently, for example
+/// The token with the hash of the cluster's CA, which lets a joining server verify the others.
+const JOIN_TOKEN_FILE: &str = "/etc/rancher/k3s/join-token";
+/// The number of restarts after which a first start counts as failed permanently, for example
 /// because the token is wrong.
-const MAX_JOIN_RESTARTS: u32 = 8;
+const MAX_RESTARTS: u32 = 8;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,17 +35,12 @@ pub struct K3sMember {
     pub cluster: String,
     /// The inventory's reference to the join token, such as `secret://k3s-token`.
     pub token: String,
+    /// Whether the step only creates the cluster if there is none, instead of joining it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub bootstrap: bool,
 }
 
 impl K3sMember {
-    /// Plans the start of this server, which joins through the server at `address` if there is one.
-    fn plan_start(&self, start: &str, address: Option<&str>) -> Change {
-        let url = address.map(|address| format!("https://{address}:{}", self.port));
-        let mut rows = vec![FieldChange::new("start", start)];
-        rows.extend(url.map(|url| FieldChange::new("server", url)));
-        Change::Create(rows)
-    }
-
     /// Returns whether this server is in etcd's member list. The address also matches, because a
     /// member has no name until it starts.
     fn is_registered(&self, k3s: &EtcdView) -> bool {
@@ -55,13 +52,6 @@ impl K3sMember {
         })
     }
 
-    /// Plans the start of a new cluster. The first server in the inventory bootstraps it, and the
-    /// others join that server.
-    fn plan_bootstrap(&self) -> Change {
-        let first = parse_members(&self.cluster).next().filter(|(name, _)| *name != self.name);
-        self.plan_start("first", first.map(|(_, address)| address))
-    }
-
     /// Plans how this server joins the existing cluster through a healthy server.
     fn plan_join(&self, k3s: &EtcdView) -> Change {
         if self.is_registered(k3s) {
@@ -70,26 +60,20 @@ impl K3sMember {
         let is_healthy_peer =
             |(name, _): &(&str, &str)| *name != self.name && k3s.healthy.iter().any(|member| member == name);
         match parse_members(&self.cluster).find(is_healthy_peer) {
-            Some((_, address)) => self.plan_start("join", Some(address)),
+            Some((_, address)) => Change::Create(vec![
+                FieldChange::new("start", "join"),
+                FieldChange::new("server", format!("https://{address}:{}", self.port)),
+            ]),
             None => Change::Refused(
                 "cannot join the existing K3s cluster: none of its servers is healthy".to_owned(),
             ),
         }
     }
-
-    /// Returns the script that writes the bootstrap setting, which K3s reads only when it has no
-    /// data.
-    fn bootstrap_script(change: &Change) -> String {
-        let line = change
-            .new_value("server")
-            .map_or_else(|| "K3S_CLUSTER_INIT=true\n".to_owned(), |server| format!("K3S_URL={server}\n"));
-        format!("mkdir -p /run/hacluster\nprintf %s {} >{BOOTSTRAP_FILE}\n", quote(&line))
-    }
 }
 
 impl ResourceKind for K3sMember {
     fn name(&self) -> String {
-        self.name.clone()
+        if self.bootstrap { format!("{} bootstraps", self.name) } else { self.name.clone() }
     }
 
     fn paths(&self) -> Vec<&str> {
@@ -97,7 +81,7 @@ impl ResourceKind for K3sMember {
     }
 
     fn has_vote(&self) -> bool {
-        true
+        !self.bootstrap
     }
 
     fn generated_secret_name(&self) -> Option<&str> {
@@ -122,6 +106,9 @@ impl ResourceKind for K3sMember {
         let k3s = &cluster.services.k3s;
         // The data of a server that was removed from the cluster is useless.
         let was_removed = !k3s.members.is_empty() && !self.is_registered(k3s);
+        if self.bootstrap && k3s.is_formed {
+            return ActualState::Fields(self.desired_state().unwrap_or_default());
+        }
         if !fact.has_data {
             return ActualState::Absent;
         }
@@ -142,24 +129,41 @@ impl ResourceKind for K3sMember {
                 "cannot determine whether a K3s cluster exists: {} could not be probed",
                 unobserved.join(", ")
             )),
-            _ => self.plan_bootstrap(),
+            _ if self.bootstrap => Change::Create(vec![FieldChange::new("start", "first")]),
+            _ => Change::Late("the first server has not created the cluster yet".to_owned()),
         }
     }
 
     fn apply_script(&self, change: &Change) -> Script {
         let (unit, db) = (quote(&self.unit), quote(&format!("{}/server/db", self.data)));
         let stop = format!("systemctl stop {unit}\nhac_erase {db}\n");
-        match change.new_value("start") {
-            _ if matches!(change, Change::Remove) => Script::new(stop),
-            Some("join") => Script::new(format!(
-                "{stop}{}hac_reload_units {unit}\nsystemctl enable {unit}\nsystemctl start --no-block {unit}\nhac_paid {unit}\n\
-                 {}k3s_wait_for_join {unit} {db} {MAX_JOIN_RESTARTS} {url}\n",
-                Self::bootstrap_script(change),
-                include_str!("join.sh"),
-                url = quote(change.new_value("server").unwrap_or_default()),
-            )),
-            _ => Script::new(Self::bootstrap_script(change)),
+        if matches!(change, Change::Remove) {
+            return Script::new(stop);
         }
+        // K3s reads these settings only while it has no data.
+        let (prepare, settings, wait) = match change.new_value("server") {
+            Some(url) => (
+                &*stop,
+                format!("K3S_URL={url}\nK3S_TOKEN_FILE={JOIN_TOKEN_FILE}\n"),
+                format!(
+                    "k3s_wait {unit} {MAX_RESTARTS} {} test -d {db}/etcd/member",
+                    quote(&format!("join {url}"))
+                ),
+            ),
+            None => (
+                "",
+                "K3S_CLUSTER_INIT=true\n".to_owned(),
+                format!(
+                    "k3s_wait {unit} {MAX_RESTARTS} start kubectl --request-timeout=5s get --raw /readyz"
+                ),
+            ),
+        };
+        Script::new(format!(
+            "{prepare}mkdir -p /run/hacluster\nprintf %s {} >{BOOTSTRAP_FILE}\nhac_reload_units {unit}\n\
+             systemctl enable {unit}\nsystemctl start --no-block {unit}\nhac_paid {unit}\n{}{wait}\n",
+            quote(&settings),
+            include_str!("wait.sh"),
+        ))
     }
 
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
@@ -169,6 +173,9 @@ impl ResourceKind for K3sMember {
 
 impl Removable for K3sMember {
     fn removal_policy(&self) -> RemovalPolicy {
+        if self.bootstrap {
+            return RemovalPolicy::Never;
+        }
         let lost = format!("the Kubernetes datastore of {}", self.name);
         RemovalPolicy::WithData { stage: RemovalStage::Members, why: "it holds data", lost }
     }

@@ -57,6 +57,8 @@ const SAFETY_SETTINGS: [&str; 6] = [
     "synchronous_mode_strict",
     "synchronous_node_count",
 ];
+/// The list of slots that Patroni does not drop. Entries that hacluster has not declared are kept.
+const IGNORE_SLOTS: &str = "ignore_slots";
 /// The timeout in seconds for a PATCH request, which makes one write to etcd.
 const PATCH_SECONDS: u32 = 10;
 
@@ -91,7 +93,20 @@ impl PatroniConfig {
                 slots.iter_mut().filter(|(name, _)| self.config["slots"].get(name.as_str()).is_none());
             removed.for_each(|(_, slot)| *slot = Value::Null);
         }
+        let ignored = change.fields().iter().find(|field| field.name == IGNORE_SLOTS);
+        let present = ignored.map(|field| serde_json::from_str(&field.from).unwrap_or_default());
+        if let Some(settings) = body.as_object_mut() {
+            settings.remove(IGNORE_SLOTS);
+            settings.extend(present.map(|slots| (IGNORE_SLOTS.to_owned(), self.with_ignored_slots(&slots))));
+        }
         body
+    }
+
+    /// Returns the list `present` with the declared entries of `ignore_slots` that it lacks.
+    fn with_ignored_slots(&self, present: &Value) -> Value {
+        let present = present.as_array().map_or_default(Vec::as_slice);
+        let declared = self.config[IGNORE_SLOTS].as_array().into_iter().flatten();
+        present.iter().chain(declared.filter(|entry| !present.contains(entry))).cloned().collect()
     }
 
     /// Returns the body of the PATCH request. If members may have to restart, it also records the
@@ -176,6 +191,10 @@ impl ResourceKind for PatroniConfig {
             return ActualState::Deferred("Patroni is not responding yet".to_owned());
         };
         let mut have = flatten_pair(&self.config, config).1;
+        if self.with_ignored_slots(&config[IGNORE_SLOTS]) == config[IGNORE_SLOTS] {
+            have.entry(IGNORE_SLOTS.to_owned())
+                .and_modify(|text| *text = self.config[IGNORE_SLOTS].to_string());
+        }
         let has_parameters = !self.config["postgresql"]["parameters"].is_null();
         let is_managed = |name: &str| {
             SAFETY_SETTINGS.contains(&name)

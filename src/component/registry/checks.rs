@@ -144,6 +144,7 @@ const RULES: &[Rule] = &[
     app::nomad_replicas,
     app::builds,
     app::separate_volumes,
+    app::live_backups,
     app_environment::references,
     app_environment::port_variable,
     app_environment::database,

@@ -143,6 +143,7 @@ impl ServiceNeeds {
             etcd: self.etcd.keys().map(member).collect(),
             patroni: self.patroni.as_ref().map(|_| patroni()),
             k3s: self.k3s.as_ref().map(|_| k3s()),
+            k3s_ca_hash: body("k3s").and_then(k3s::parse_ca_hash),
             kubernetes: api_endpoint.and_then(|_| body("k3s")).map(kubernetes::parse_fact),
             postgres: servers,
             sql,
@@ -159,6 +160,7 @@ pub struct ServiceFacts {
     pub patroni: Option<Fact<PatroniFact>>,
     /// The state of the etcd member embedded in the host's K3s server.
     pub k3s: Option<Fact<EtcdFact>>,
+    pub k3s_ca_hash: Option<String>,
     /// The cluster state from the Kubernetes API, if it was queried.
     pub kubernetes: Option<KubernetesFact>,
     /// The contents of each PostgreSQL server, by port.
@@ -171,6 +173,12 @@ pub struct ServiceFacts {
 }
 
 impl ServiceFacts {
+    /// Returns the values that a file can name in `observed`. A server without data may still have the token of an earlier cluster.
+    pub(crate) fn observed(&self) -> Option<(String, Vec<String>)> {
+        self.k3s.as_ref()?.present().filter(|server| server.has_data)?;
+        Some(("k3s_ca".to_owned(), vec![self.k3s_ca_hash.clone()?]))
+    }
+
     /// Returns the facts of a PostgreSQL server, if it was queried.
     pub fn server(&self, server: &PostgresServer) -> Option<&PostgresFacts> {
         self.postgres.get(&server.port)
@@ -203,7 +211,9 @@ impl ServiceFacts {
         self.sql.extend(newer.sql);
         self.declared.extend(newer.declared);
         self.patroni = newer.patroni.or(self.patroni.take());
-        self.k3s = newer.k3s.or(self.k3s.take());
+        if newer.k3s.is_some() {
+            (self.k3s, self.k3s_ca_hash) = (newer.k3s, newer.k3s_ca_hash);
+        }
         self.kubernetes = newer.kubernetes.or(self.kubernetes.take());
         for (port, newer) in newer.postgres {
             match self.postgres.get_mut(&port) {

@@ -142,7 +142,7 @@ impl InventoryDraft {
             self.endpoints(),
             self.postgres(),
             self.protection(),
-            self.services.text(entrance),
+            self.services.text(entrance, self.has_overlay()),
             self.firewall(),
         ];
         format_inventory(&(text + &tables.concat()))
@@ -360,6 +360,7 @@ mod tests {
         }
         let read = assert_ready(&with("edge", sites));
         assert!(read.has_built_in("wireguard") && read.has_built_in("haproxy"));
+        assert_eq!(read.enabled_tables("app")[0].values["local_database"], true);
     }
 
     #[test]

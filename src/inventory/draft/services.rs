@@ -81,7 +81,7 @@ impl Services {
     }
 
     /// Returns the tables. `entrance` is the VIP at which clients reach the site.
-    pub(super) fn text(&self, entrance: Option<Ipv4Addr>) -> String {
+    pub(super) fn text(&self, entrance: Option<Ipv4Addr>, has_overlay: bool) -> String {
         let plain = [
             ("timescaledb", "[timescaledb]\n"),
             ("redis", "[redis]\npersistence = \"1s\" # \"cache\" if Redis may lose its keys\n"),
@@ -90,7 +90,10 @@ impl Services {
         ];
         let plain =
             plain.into_iter().filter(|(name, _)| self.has(name)).map(|(_, table)| format!("\n{table}"));
-        let site = self.hostname.as_deref().map(|name| self.site(&quoted(name), entrance));
+        let is_local = has_overlay && !self.has("k3s");
+        let address =
+            if is_local { "local_database = true # one address, which survives a failover\n" } else { "" };
+        let site = self.hostname.as_deref().map(|name| self.site(&quoted(name), entrance) + address);
         plain.chain(site).chain(self.receiver.as_ref().map(Receiver::text)).collect()
     }
 

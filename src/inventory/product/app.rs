@@ -93,14 +93,19 @@ impl<'t> DockerApp<'t> {
         variables["node_port"] = json!(self.node_port());
         variables["nodes"] =
             nodes.map(|host| json!({ "name": host.name, "address": host.address })).collect();
-        let writable = self.volumes().map(|(_, volume)| volume).filter(|volume| !volume.is_read_only);
-        let writable = writable
-            .filter(|volume| volume.kind == VolumeKind::Directory && !is_system_path(volume.source.as_ref()));
-        variables["writable_directories"] = writable.map(|volume| volume.source).collect();
+        variables["writable_directories"] = self.writable_directories().collect();
         if !self.is_on_nomad {
             self.add_volumes(&mut variables);
         }
         variables
+    }
+
+    /// Returns the directories of the node in which the application can keep data.
+    pub(crate) fn writable_directories(&self) -> impl Iterator<Item = &'t str> + use<'t> {
+        let writable = self.volumes().map(|(_, volume)| volume).filter(|volume| !volume.is_read_only);
+        writable
+            .filter(|volume| volume.kind == VolumeKind::Directory && !is_system_path(volume.source.as_ref()))
+            .map(|volume| volume.source)
     }
 
     /// Returns the volumes by mount path.

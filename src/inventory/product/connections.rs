@@ -147,12 +147,16 @@ fn to_database<'h>(tables: &'h Tables, hosts: &'h [Host], app: DeclaredTable<'h>
         if is_on_docker { tables.container_network() } else { Some(tables.k3s.pod_cidr) };
     let has_local_proxy = tables.setting("haproxy.local").is_some_and(|local| *local == true)
         && direct.nodes.iter().all(|host| host.has("haproxy"));
+    // The guard of a migration on Nomad runs on a server, outside any container.
+    let guard = from_role(hosts, "nomad_server", &format!("the migration of {client}"), "postgres").login();
+    let guard = (has_migration && !guard.nodes.is_empty())
+        .then(|| Connection { account: direct.account.clone(), ..guard });
     let proxied = if has_pool {
         Connection { port: "pgbouncer", server: pool_server, ..direct.clone() }
     } else if is_on_docker && has_local_proxy {
         Connection { port: "haproxy-write", server: Server::OwnNode, ..direct.clone() }
     } else {
-        return vec![direct];
+        return [direct].into_iter().chain(guard).collect();
     };
-    [proxied].into_iter().chain(has_migration.then_some(direct)).collect()
+    [proxied].into_iter().chain(has_migration.then_some(direct)).chain(guard).collect()
 }

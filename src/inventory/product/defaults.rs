@@ -75,7 +75,8 @@ pub(crate) fn implied_components(tables: &BuiltIn, declared: &BTreeMap<&str, Jso
         Some(Json::Array(tables)) => tables.iter().any(|table| table["enabled"] == true),
         table => table.is_some_and(|table| table["enabled"] == true),
     };
-    let has_data = is_on("backup") && ["app", "compose", "grafana", "redis"].into_iter().any(is_on);
+    let has_data = is_on("backup") && ["app", "compose", "grafana", "redis"].into_iter().any(is_on)
+        || tables.k3s.enabled.on() && (is_on("backup") || tables.s3.enabled.on());
     let all = [("recorder", tables.postgres.enabled.on()), ("data_backup", has_data)];
     all.into_iter().filter_map(|(name, is_implied)| is_implied.then_some(name)).collect()
 }

@@ -49,6 +49,14 @@ pub(crate) fn primary_name(names: &[&str], redirected: &[&str]) -> String {
     name.unwrap_or("localhost").replacen('*', "health", 1).to_ascii_lowercase()
 }
 
+/// Returns a regular expression for a path and everything below it, in the spellings that servers treat as equal.
+fn path_pattern(target: &str) -> Option<String> {
+    let segments = target.split('?').next()?.split('/').filter(|segment| !segment.is_empty());
+    let literal = |c: char| if c.is_ascii_alphanumeric() || "-_".contains(c) { c } else { '.' };
+    let segments: Vec<String> = segments.map(|segment| segment.chars().map(literal).collect()).collect();
+    (!segments.is_empty()).then(|| format!("(?i)^(.*/[.]+)?/+{}([/;].*)?$", segments.join("/+")))
+}
+
 /// The parts of the URL in `forward_auth`.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(crate) struct AuthUrl<'t> {
@@ -109,6 +117,8 @@ pub(crate) struct Route<'t> {
     pub(crate) host: String,
     pub(crate) path: &'t str,
     pub(crate) health: Option<&'t str>,
+    /// A regular expression for the paths of an application's `metrics`, which the edge refuses.
+    private_paths: Option<String>,
     /// The address and port of each server.
     pub(crate) upstreams: BTreeSet<String>,
     /// The [`HTTP_OPTIONS`] and `names` as the table has them.
@@ -153,6 +163,7 @@ impl<'t> Route<'t> {
             host: primary_name(&names, &redirected),
             path: table.text("path"),
             health: table.values["health"].as_str(),
+            private_paths: table.values["metrics"].as_str().and_then(path_pattern),
             upstreams,
             options: keys.map(|key| (key.to_owned(), table.values[key].clone())).collect(),
             auth_server: None,

@@ -168,7 +168,7 @@ impl Resource {
         self.context.get_attr(table).ok()?.get_attr(key).ok()?.try_into().ok()
     }
 
-    /// Returns the resource's definition with all content that depends on facts or secrets filled in.
+    /// Like [`Self::resolve_in`], with a placeholder for a value from another node.
     pub fn resolve(
         &self,
         renderer: &Renderer,
@@ -176,10 +176,27 @@ impl Resource {
         facts: &Facts,
         now: u64,
     ) -> Result<Kind, ResolveError> {
-        let mut kind = self.kind.clone();
-        let resolver = ResourceResolver { resource: self, renderer, secrets, facts, now };
-        kind.manage_mut().resolve(&resolver)?;
-        Ok(kind)
+        ResourceResolver { resource: self, renderer, secrets, facts, now, observed: None }.resolve()
+    }
+
+    /// Returns the resource's definition with all content that depends on facts or secrets filled in.
+    pub fn resolve_in(
+        &self,
+        renderer: &Renderer,
+        secrets: Option<&Secrets>,
+        facts: &Facts,
+        view: &View,
+    ) -> Result<Kind, ResolveError> {
+        let find = |name: &str| {
+            let values = view.observed.get(name).filter(|values| !values.is_empty());
+            values.map(Vec::as_slice).ok_or_else(|| ResolveError::NotObserved(name.to_owned()))
+        };
+        let observed = self.observed_name().map(find).transpose()?;
+        ResourceResolver { resource: self, renderer, secrets, facts, now: view.now, observed }.resolve()
+    }
+
+    fn observed_name(&self) -> Option<&str> {
+        if let Kind::File(file) = &self.kind { file.observed.as_deref() } else { None }
     }
 
     /// Renders the template `name` with this resource's variables.
@@ -193,7 +210,10 @@ impl Resource {
         let programs = program_features(facts, |table, key| self.setting(table, key));
         let known = context! { ..Value::from(Serde(&programs)), ..Value::from(Serde(&facts.identity)) };
         let host = context! { facts => known, ..host };
-        let context = context! { host => host, ..Value::clone(&self.context) };
+        let mut context = context! { host => host, ..Value::clone(&self.context) };
+        if self.observed_name().is_some() {
+            context = context! { observed => vec!["placeholder"], ..context };
+        }
         // If the user has a component named `step`, its table takes precedence over the `step` variable.
         if context.get_attr("step").is_ok_and(|table| !table.is_undefined()) {
             return context;
@@ -208,6 +228,15 @@ struct ResourceResolver<'a> {
     secrets: Option<&'a Secrets>,
     facts: &'a Facts,
     now: u64,
+    observed: Option<&'a [String]>,
+}
+
+impl ResourceResolver<'_> {
+    fn resolve(&self) -> Result<Kind, ResolveError> {
+        let mut kind = self.resource.kind.clone();
+        kind.manage_mut().resolve(self)?;
+        Ok(kind)
+    }
 }
 
 impl Resolver for ResourceResolver<'_> {
@@ -217,7 +246,11 @@ impl Resolver for ResourceResolver<'_> {
     }
 
     fn template(&self, name: &str) -> Result<String, ResolveError> {
-        self.resource.render(self.renderer, name, self.facts).map_err(|error| match error {
+        let mut context = self.resource.template_context(self.facts);
+        if let Some(observed) = self.observed {
+            context = context! { observed => observed.to_vec(), ..context };
+        }
+        self.renderer.template(name, &context).map_err(|error| match error {
             RenderError::Problems(problems) => ResolveError::Render(problems),
             RenderError::NoSecrets => ResolveError::NoSecrets,
         })

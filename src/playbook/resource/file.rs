@@ -65,6 +65,9 @@ pub struct File {
     /// Whether the content is Base64, which the node decodes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub base64: bool,
+    /// The name of a value from another node, which the template reads as `observed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed: Option<String>,
     #[serde(skip)]
     pub text: Option<Secret>,
     /// Whether the planned change affects only comments, so that no unit is notified.
@@ -103,6 +106,7 @@ impl File {
             overwrite: false,
             create_only: false,
             base64: false,
+            observed: None,
             text: None,
             changes_only_comments: false,
         }

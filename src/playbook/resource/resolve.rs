@@ -32,6 +32,8 @@ pub enum ResolveError {
     Io(#[from] std::io::Error),
     #[error("the secret {0} {1}")]
     Password(String, crate::secrets::scram::PasswordError),
+    #[error("no node has reported {0} yet")]
+    NotObserved(String),
     /// The secrets are unavailable, so the desired state is unknown. This does not indicate a
     /// fault.
     #[error("requires the secrets, which are not available")]

@@ -18,7 +18,7 @@ serve)
     [ "$VERSION" != crashing ] || { echo "cannot parse the configuration" >&2 && exit 1; }
     for directory in /tmp/www /tmp/www/api; do
         mkdir -p $directory
-        for page in write read; do echo "exec /bin/$page" >$directory/$page.cgi; done
+        for page in write read count headers; do echo "exec /bin/$page" >$directory/$page.cgi; done
     done
     echo '*.cgi:/bin/sh' >/tmp/httpd.conf
     echo "$VERSION $(hostname)" | tee /tmp/www/index.html >/tmp/www/api/index.html
@@ -44,6 +44,12 @@ write)
     row=$(record request)
     printf 'Content-Type: text/plain\r\n\r\n%s\n' "$row"
     ;;
+count)
+    login=${REDIS_URL%%@*}
+    count=$(REDISCLI_AUTH=${login##*:} redis-cli -e --cacert /etc/hacluster/ca.crt -u "${REDIS_URL%%:*}://${REDIS_URL#*@}" incr visits)
+    printf 'Content-Type: text/plain\r\n\r\nvisit %s\n' "$count"
+    ;;
+headers) printf 'Content-Type: text/plain\r\n\r\nforwarded host: %s.\n' "${HTTP_X_FORWARDED_HOST:-none}" ;;
 read)
     is_replica=$(query "$DATABASE_READ_URL" 'select pg_is_in_recovery()')
     printf 'Content-Type: text/plain\r\n\r\n%s\n' "$is_replica"

@@ -73,6 +73,10 @@ func forward(writer http.ResponseWriter, request *http.Request) error {
 	defer opened.Close()
 	stream := rpc.RequestClientStream{ReadWriteCloser: opened}
 	fields := []pogs.Metadata{{Key: "HttpMethod", Val: "GET"}, {Key: "HttpHost", Val: request.Host}}
+	// Like Cloudflare, it passes on the client's headers.
+	for name := range request.Header {
+		fields = append(fields, pogs.Metadata{Key: "HttpHeader:" + name, Val: request.Header.Get(name)})
+	}
 	if err := stream.WriteConnectRequestData("https://"+request.Host+request.RequestURI, pogs.ConnectionTypeHTTP, fields...); err != nil {
 		return err
 	}

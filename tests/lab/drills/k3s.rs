@@ -23,7 +23,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Kubernetes,
         modifies_hosts: true,
-        expected: "three servers survive a power cut, an empty disk and an upgrade, return from S3 after a failed upload was reported, and are removed",
+        expected: "three servers survive a power cut, an empty disk and an upgrade, return from an encrypted snapshot in S3, and are removed",
         run: check_server_lifecycle,
     },
     Drill {
@@ -94,8 +94,9 @@ fn destroy_and_check(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// Checks that a snapshot that the bucket rejects fails `apply`, and that `status` does not count it.
+/// Checks that the snapshots reach the bucket only encrypted, and that `apply` fails if the bucket rejects them.
 fn check_snapshot_upload(stage: &mut Stage) -> Result {
+    stage.lab.run(seconds(300), &["packages", "restic"])?;
     S3Server::create_bucket(stage, "cold")?;
     let table = "[s3]\nenabled  = false\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n\n[k3s]\n";
     stage.workdir.edit("[k3s]\n", table)?;
@@ -103,26 +104,36 @@ fn check_snapshot_upload(stage: &mut Stage) -> Result {
     S3Server::declare_ca(stage)?;
     S3Server::set_credentials(stage, false)?;
     let refused = stage.expect(1, &["apply", "--auto-approve"])?;
-    ensure!(refused.combined().contains("K3s did not upload its snapshot"), "{}", refused.describe());
-    let status = stage.hacluster(&["status"])?;
-    ensure!(status.stdout.contains("no snapshot in the bucket"), "{}", status.describe());
+    ensure!(refused.combined().contains("cannot open the repository"), "{}", refused.describe());
     S3Server::set_credentials(stage, true)?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    let status = stage.expect(0, &["status"])?;
-    ensure!(status.stdout.contains("newest snapshot in the bucket is from"), "{}", status.describe());
+    stage.expect(0, &["data", "test", "kubernetes"])?;
+    let search =
+        stage.workdir.shell(&stage.lab, seconds(60), "grep -rlF /registry/configmaps bucket/data")?.run()?;
+    ensure!(search.stdout.is_empty(), "the bucket has a plain snapshot: {}", search.describe());
     check_all_servers_wiped(stage)
 }
 
-/// Checks that an empty cluster is refused while the bucket has snapshots, and that the printed command restores them.
+/// Runs the first quoted command in `output` that starts with `start`, and returns its output.
+fn follow_hint(stage: &mut Stage, output: &str, start: &str) -> Result<String> {
+    let text = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    let command =
+        text.split('`').find(|part| part.starts_with(start)).ok_or(format!("no `{start}`: {text}"))?;
+    Ok(stage
+        .expect(0, &command.split(' ').skip(1).chain(["--confirm", "kube"]).collect::<Vec<_>>())?
+        .combined())
+}
+
+/// Checks that an empty cluster is refused while the bucket has snapshots, and that the printed commands restore them.
 fn check_all_servers_wiped(stage: &mut Stage) -> Result {
     stage.lab.control(&[&["reset"][..], &NODES].concat())?;
-    let refused = stage.expect(1, &["apply", "--auto-approve"])?;
-    let text = refused.combined().split_whitespace().collect::<Vec<_>>().join(" ");
-    let command = text.split('`').find(|part| part.starts_with("hacluster k3s-snapshot restore"));
-    let command = command.ok_or_else(|| format!("no restore command: {}", refused.describe()))?;
-    stage.expect(0, &command.split(' ').skip(1).chain(["--confirm", "kube"]).collect::<Vec<_>>())?;
+    stage.lab.run(seconds(300), &["packages", "restic"])?;
+    let refused = stage.expect(1, &["apply", "--auto-approve"])?.combined();
+    let fetched = follow_hint(stage, &refused, "hacluster data restore")?;
+    follow_hint(stage, &fetched, "hacluster k3s-snapshot restore")?;
     let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
     ensure!(proof.trim() == "b", "the restored cluster has '{proof}'");
+    stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged().map(drop)
 }
 

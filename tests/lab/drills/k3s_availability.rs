@@ -93,8 +93,8 @@ fn check_hung_restart(stage: &mut Stage) -> Result {
 /// Restores a snapshot as `docs/guides/kubernetes.md` describes: node1 restores it, and the other servers
 /// rejoin.
 ///
-/// `snapshot` is a path on node1 or a name in the bucket.
-pub(super) fn restore_snapshot(stage: &mut Stage, snapshot: &str) -> Result {
+/// `snapshot` is a path on node1.
+fn restore_snapshot(stage: &mut Stage, snapshot: &str) -> Result {
     stage.lab.on_all(&NODES, "systemctl stop k3s")?;
     let reset = format!("k3s server --cluster-reset --cluster-reset-restore-path={snapshot}");
     stage.lab.sh("node1", &reset)?;

@@ -46,6 +46,7 @@ mod dirty;
 mod split_brain;
 mod docs_nodes;
 mod docs_quick_start;
+mod docs_rented_servers;
 mod docs_secrets;
 mod drift;
 mod drift_postgres;
@@ -75,6 +76,7 @@ mod kubernetes_platform;
 mod last_man_standing;
 mod lock;
 mod lockout;
+mod main_design;
 mod major_upgrade;
 mod masked_copy;
 mod online_upgrade;
@@ -222,6 +224,7 @@ const OTHERS: &[&[Drill]] = &[
     disruption_budget::DRILLS,
     docs_nodes::DRILLS,
     docs_quick_start::DRILLS,
+    docs_rented_servers::DRILLS,
     docs_secrets::DRILLS,
     drift::DRILLS,
     drift_postgres::DRILLS,
@@ -249,6 +252,7 @@ const OTHERS: &[&[Drill]] = &[
     k3s_hardened::DRILLS,
     k3s_ingress::DRILLS,
     kubernetes_platform::DRILLS,
+    main_design::DRILLS,
     k3s_objects::DRILLS,
     k3s_operations::DRILLS,
     killed::DRILLS,

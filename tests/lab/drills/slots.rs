@@ -29,6 +29,12 @@ name     = "feed"
 database = "postgres"
 plugin   = "test_decoding""#;
 
+/// The commands of the manual, for the slot of this drill.
+const DROP_SLOT: &str = r#"set -e
+hacluster exec --on node1 -- patronictl -c /etc/patroni/config.yml edit-config --force -s slots.feed=null
+sleep 10
+hacluster exec --on @patroni -- runuser -u postgres -- psql -c "select pg_drop_replication_slot('feed')""#;
+
 fn check_slot_failover(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit(PRESET_LINE, &format!("{PRESET_LINE}{SLOT_TABLE}"))?;
     stage.expect(0, &["apply", "--auto-approve"])?;
@@ -36,6 +42,7 @@ fn check_slot_failover(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
     wait_for_slot_on_all_members(stage)?;
+    check_undeclared_slot(stage)?;
     query_primary(stage, "create table fed (id int)")?;
     query_primary(stage, "insert into fed values (1)")?;
     stage.expect(0, &["switchover"])?;
@@ -59,7 +66,21 @@ fn check_slot_failover(stage: &mut Stage) -> Result<String> {
     ensure!(rows == 2, "{rows} of 2 changes on {next}: {changes}");
     stage.lab.control(&["boot", &leader])?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
+    wait_for_slot_on_all_members(stage)?;
+    stage.workdir.edit(SLOT_TABLE, "")?;
+    stage.workdir.shell(&stage.lab, seconds(60), DROP_SLOT)?.run()?.ok()?;
+    let status = stage.hacluster(&["status"])?.stdout;
+    ensure!(!status.contains("feed"), "{status}");
     Ok(format!("{rows} changes on {next}, the third leader"))
+}
+
+/// Checks that a slot that its consumer has created outlasts several loops of Patroni.
+fn check_undeclared_slot(stage: &mut Stage) -> Result {
+    query_primary(stage, "select pg_create_logical_replication_slot('own', 'pgoutput')")?;
+    std::thread::sleep(seconds(12));
+    let status = stage.hacluster(&["status"])?.stdout;
+    ensure!(status.contains("own on node"), "{status}");
+    query_primary(stage, "select pg_drop_replication_slot('own')").map(drop)
 }
 
 /// Waits until every member has the slot. Patroni copies it to the replicas a few seconds after the

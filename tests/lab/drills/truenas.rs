@@ -2,11 +2,8 @@
 //!
 //! Docker is real, and `tests/lab/truenas/midclt` stands in for the rest of TrueNAS.
 
-use std::fs;
-use std::path::Path;
-
 use super::power::{cut_power, kill_all_hosts};
-use crate::command::{Result, ensure};
+use crate::command::{Result, TimedCommand, ensure};
 use crate::fixture::StartState;
 use crate::lab::{HOSTS, repository_root, seconds};
 use crate::runner::Drill;
@@ -23,17 +20,6 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: check_truenas_member,
 }];
 
-/// A script that makes the lab's NAS behave like TrueNAS. It imports the host's own root file
-/// system as the `debian:13` image.
-const EMULATE_TRUENAS: &str = r#"set -e
-tar -cf /var/lib/rancher/debian.tar --one-file-system --exclude=./srv/brought --exclude='*carry-containers*' -C / .
-mkdir -p /etc/docker
-echo '{"data-root": "/var/lib/rancher/docker"}' >/etc/docker/daemon.json
-apt-get -qq -y --no-install-recommends install python3 docker.io docker-cli docker-compose >/dev/null
-docker import --change 'ENV SYSTEMD_PROC_CMDLINE=SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1' /var/lib/rancher/debian.tar debian:13
-rm /var/lib/rancher/debian.tar
-install -m 0755 /srv/brought/midclt /usr/local/bin/midclt"#;
-
 const NAS_ADDRESS: &str = "address      = \"192.168.15.50\"";
 const APP_ADDRESS: &str =
     "address      = \"192.168.15.51\"\nruns_on      = \"192.168.15.50\"\nsnapshot_retention_days = 7";
@@ -43,25 +29,12 @@ const APP_ADDRESS: &str =
 const LIST_SNAPSHOT_CONTENTS: &str = r#"midclt call pool.snapshottask.query | grep -o '"dataset": "[^"]*"'
 find /mnt/tank/hacluster/postgres -name pg_control -printf '%f\n' -o -name member -printf '%f\n'"#;
 
-/// Copies `files` to `/srv/brought` on `host`.
-fn copy_to_host(stage: &Stage, host: &str, files: &[&Path]) -> Result {
-    let disk = stage.lab.run(seconds(5), &["root", host])?.stdout;
-    let dir = Path::new(disk.trim()).join("srv/brought");
-    fs::create_dir_all(&dir).map_err(|e| e.to_string())?;
-    for file in files {
-        let name = file.file_name().ok_or("a file without a name")?;
-        fs::copy(file, dir.join(name)).map_err(|e| format!("{}: {e}", file.display()))?;
-    }
-    Ok(())
-}
-
 fn check_truenas_member(stage: &mut Stage) -> Result<String> {
     // The hosts' disks are in memory, so Docker and its image count against the memory limit.
     stage.lab.run(seconds(30), &["memory", "4096"])?;
     stage.lab.run(seconds(600), &["packages", "docker.io", "docker-cli", "docker-compose"])?;
-    copy_to_host(stage, "nas", &[&repository_root().join("tests/lab/truenas/midclt")])?;
-    let setup = stage.lab.command(seconds(180), &["sh", "nas", "bash", "-s"]).stdin(EMULATE_TRUENAS);
-    setup.run()?.ok()?;
+    let emulate = TimedCommand::new(seconds(240), [repository_root().join("tests/lab/truenas/emulate")]);
+    stage.lab.with_lab_env(emulate).run()?.ok()?;
     stage.workdir.edit(NAS_ADDRESS, APP_ADDRESS)?;
 
     let args = ["apply", "--auto-approve"];

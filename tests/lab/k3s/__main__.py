@@ -10,7 +10,7 @@ secrets encryption, scheduled snapshots and their retention are not implemented.
 import os
 import sys
 
-from programs import exec_kubectl
+from programs import DIRECTORY, exec_kubectl
 
 words = sys.argv[1:]
 if os.path.basename(sys.argv[0]) == "kubectl":
@@ -28,7 +28,9 @@ match words:
         server.run()
     case ["etcd-snapshot", "save", *rest]:
         snapshot.save(rest[rest.index("--name") + 1])
-    case ["etcd-snapshot", "ls", *_]:
-        snapshot.show()
+    case ["etcd-snapshot", "delete", *_, name]:
+        snapshot.delete(name)
+    case ["crictl", *rest]:
+        os.execv(f"{DIRECTORY}/crictl", ["crictl", f"--runtime-endpoint=unix://{server.node.SOCKET}", *rest])
     case _:
         sys.exit(f"this stand-in for K3s does not know: {words}")

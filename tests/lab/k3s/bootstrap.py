@@ -47,12 +47,18 @@ def rotate(token):
     write_token_file(token)
 
 
-def download(url, token):
-    """Fetches the bootstrap data from a running server."""
+def download(url, ca_hash, token):
+    """Fetches the bootstrap data from a running server. Unlike K3s, it refuses a token without the CA's hash."""
     login = base64.b64encode(f"server:{token}".encode()).decode()
     request = urllib.request.Request(f"{url}/v1-k3s/server-bootstrap", headers={"Authorization": f"Basic {login}"})
     try:
-        with urllib.request.urlopen(request, timeout=10, context=ssl._create_unverified_context()) as response:
+        with urllib.request.urlopen(f"{url}/cacerts", timeout=10, context=ssl._create_unverified_context()) as response:
+            ca = response.read()
+        if hashlib.sha256(ca).hexdigest() != ca_hash:
+            fatal("preparing server: token CA hash does not match the Cluster CA certificate hash")
+        context = ssl.create_default_context(cadata=ca.decode())
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        with urllib.request.urlopen(request, timeout=10, context=context) as response:
             authority.take(json.load(response))
     except urllib.error.HTTPError:
         fatal("preparing server: failed to bootstrap cluster data: not authorized")

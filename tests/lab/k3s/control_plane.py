@@ -70,28 +70,3 @@ def start_controllers(config, has_kubelet):
         flags = {"kubeconfig": component_kubeconfig(config, "client-scheduler"), "secure-port": 0}
         processes.append(programs.start("kube-scheduler", flags, config.get("kube-scheduler-arg", [])))
     return processes
-
-
-def define_snapshot_files(client):
-    """Defines the resource in which K3s lists its snapshots."""
-    columns = {"SnapshotName": ".spec.snapshotName", "Node": ".spec.nodeName", "Location": ".spec.location"}
-    version = {
-        "name": "v1",
-        "served": True,
-        "storage": True,
-        "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}},
-        "additionalPrinterColumns": [{"name": k, "type": "string", "jsonPath": v} for k, v in columns.items()],
-    }
-    name = "etcdsnapshotfiles.k3s.cattle.io"
-    definition = {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": name},
-        "spec": {
-            "group": "k3s.cattle.io",
-            "scope": "Cluster",
-            "names": {"plural": "etcdsnapshotfiles", "kind": "ETCDSnapshotFile"},
-            "versions": [version],
-        },
-    }
-    client.apply(f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}", definition)

@@ -38,7 +38,7 @@ def start_etcd(config):
     url = os.environ.get("K3S_URL")
     is_new = not os.path.isdir(f"{etcd.DB}/member")
     if is_new and url:
-        bootstrap.download(url, config["token"])
+        bootstrap.download(url, config["ca-hash"], config["token"])
     elif is_new:
         authority.found()
     authority.issue(config["node-name"], [config["node-ip"], api.ADDRESS, settings.service_address(config, 1),
@@ -49,6 +49,7 @@ def start_etcd(config):
 
 def run():
     config = settings.read()
+    config["ca-hash"], config["token"] = settings.split_token(config)
     port = config["https-listen-port"]
     processes = [start_etcd(config)]
     retry(processes, lambda: bootstrap.reconcile(config["token"]))
@@ -62,7 +63,6 @@ def run():
     processes += local.start()
     retry(processes, local.register)
     retry(processes, lambda: addons.deploy(config, node.can_run_pods()))
-    retry(processes, lambda: control_plane.define_snapshot_files(client))
     print("k3s is up and running", flush=True)
     while True:
         retry(processes, local.reconcile)

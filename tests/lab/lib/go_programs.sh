@@ -60,6 +60,12 @@ build_metallb() {
     tar -cf program controller speaker -C "$(module_directory go.universe.tf/metallb)/config/manifests" metallb-native.yaml
 }
 
+build_crictl() {
+    go mod init lab
+    go get -tool sigs.k8s.io/cri-tools/cmd/crictl@v1.34.0
+    build_unoptimised -o program sigs.k8s.io/cri-tools/cmd/crictl
+}
+
 build_coredns() {
     go mod init lab
     go get github.com/coredns/coredns/coremain@v1.15.0
@@ -97,7 +103,7 @@ build_cloudflared() {
     tar -cf program cloudflared edge
 }
 
-GO_PROGRAMS='cert-manager cloudflared coredns flannel-address jaeger metallb metrics-server otelcol pgx tailscale victoria-logs'
+GO_PROGRAMS='cert-manager cloudflared coredns crictl flannel-address jaeger metallb metrics-server otelcol pgx tailscale victoria-logs'
 
 # ensure_program NAME: prints the path of the program, and builds it first if necessary.
 ensure_program() {

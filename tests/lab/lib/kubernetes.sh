@@ -11,7 +11,7 @@ kubernetes_recipe() {
     say "$KUBERNETES_VERSION $TRAEFIK_VERSION ${KUBERNETES_PROGRAMS[*]}"
     declare -f fetch_kubernetes pack_image build_container_images build_addon_images
     local name
-    for name in coredns metallb metrics-server; do ensure_program $name; done
+    for name in coredns crictl metallb metrics-server; do ensure_program $name; done
 }
 
 # fetch_kubernetes PREFIX: installs the conda-forge packages in PREFIX.
@@ -25,7 +25,7 @@ fetch_kubernetes() {
 }
 
 # pack_image ARCHIVE REFERENCE ROOT ENTRYPOINT...: writes an image with one layer, in the format of
-# `docker save`.
+# `docker save`. IMAGE_VOLUME names a VOLUME of the image.
 pack_image() {
     local archive=$1 reference=$2 root=$3 parts=$1.parts digest
     shift 3
@@ -34,7 +34,8 @@ pack_image() {
     digest=$(sha256sum <"$parts/layer.tar")
     jq -n --arg layer "sha256:${digest%% *}" --arg arch "$(dpkg --print-architecture)" \
         '{os: "linux", architecture: $arch, rootfs: {type: "layers", diff_ids: [$layer]},
-          config: {Env: ["PATH=/bin"], Entrypoint: $ARGS.positional}}' --args -- "$@" >"$parts/config.json"
+          config: {Env: ["PATH=/bin"], Entrypoint: $ARGS.positional, Volumes: (env.IMAGE_VOLUME | if . then {(.): {}} else null end)}}' \
+        --args -- "$@" >"$parts/config.json"
     jq -n --arg tag "$reference" '[{Config: "config.json", RepoTags: [$tag], Layers: ["layer.tar"]}]' >"$parts/manifest.json"
     tar -C "$parts" -cf "$archive" manifest.json config.json layer.tar
     rm -r "$parts"
@@ -94,6 +95,7 @@ ensure_kubernetes() {
         mkdir -p "$work/out/nodes"
         fetch_kubernetes "$work/prefix"
         for program in "${KUBERNETES_PROGRAMS[@]}"; do install "$work/prefix/bin/$program" "$work/out/nodes/"; done
+        install "$(ensure_program crictl)" "$work/out/nodes/crictl"
         build_container_images "$work/out" "$work/prefix" "$image"
         build_addon_images "$work/out" "$work/prefix"
         mv "$work/out" "$path"

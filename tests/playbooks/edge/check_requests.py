@@ -209,6 +209,11 @@ class EveryProxy(unittest.TestCase):
 
 
 class Edge(EveryProxy):
+    def test_the_metrics_of_an_application_are_private(self):
+        for path in ["/metrics", "/metrics/a?b", "//Metrics", "/a/../metrics", "/%6detrics", "/metrics;a"]:
+            self.assertEqual(request("measured", path).status, 404, path)
+        self.assertEqual([request("measured", path).status for path in ["/metrics2", "/a/metrics"]], [200, 200])
+
     def test_both_servers_get_the_same_client_address(self):
         names = ["X-Real-IP", "x_real_ip", "X_Forwarded_For", "X-Forwarded_For", "Forwarded"]
         sent = ANN | dict.fromkeys(names, "10.9.9.9") | {"X-Forwarded-For": "203.0.113.9"}

@@ -76,7 +76,9 @@ pub(crate) fn find_snapshot(
         let location = on.unwrap_or("any K3s server");
         Failure::new(Reason::Usage, format!("cannot restore {name}: the snapshot is not on {location}"))
             .hint(format!("list the snapshots with `{HACLUSTER} k3s-snapshot list`"))
-            .hint("copy a snapshot from S3 into /var/lib/rancher/k3s/server/db/snapshots on a server first")
+            .hint(format!(
+                "fetch the newest snapshot of the backups with `{HACLUSTER} data restore kubernetes`"
+            ))
     })
 }
 

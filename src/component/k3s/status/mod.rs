@@ -2,24 +2,22 @@
 
 mod certificates;
 mod nodes;
-mod snapshots;
 
 use serde_json::{Value, json};
 
 use crate::component::etcd::status::{EtcdVotes, cluster_condition, member_state};
 use crate::component::k3s::group::K3S;
-use crate::facts::services::k3s::kubernetes::{NODES, SNAPSHOTS};
+use crate::facts::services::k3s::kubernetes::NODES;
 use crate::facts::{Health, Needs, ObservedHealth};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{HealthFindings, LineSeverity, StatusContext, StatusSection};
 
-/// Adds the Kubernetes queries for nodes and snapshots, and the certificate files, which `status`
+/// Adds the Kubernetes query for nodes, and the certificate files, which `status`
 /// needs but the playbook steps do not request.
-pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+pub(crate) fn add_needs(_: &Inventory, host: &Host, needs: &mut Needs) {
     certificates::add_needs(host, needs);
     if let Some(k3s) = &mut needs.services.k3s {
         k3s.extra_paths.push(NODES);
-        k3s.extra_paths.extend(inventory.s3.enabled.on().then_some(SNAPSHOTS));
     }
 }
 
@@ -56,7 +54,6 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     }
     if k3s.is_formed {
         nodes::add_to_section(cluster, &mut section);
-        snapshots::add_to_section(cluster, &mut section);
     }
     certificates::add_to_section(cluster, &mut section);
     section

@@ -26,6 +26,7 @@ with open("/etc/patroni/config.yml") as file:
 port = settings["listen"].rsplit(":", 1)[1]
 account = pwd.getpwnam("postgres")
 os.environ["PGPASSWORD"] = settings["authentication"]["superuser"]["password"]
+os.environ["PGSSLROOTCERT"] = settings["authentication"]["replication"]["sslrootcert"]
 os.environ["HOME"] = account.pw_dir
 os.setgroups([])
 os.setgid(account.pw_gid)

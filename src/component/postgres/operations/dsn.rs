@@ -31,6 +31,9 @@ pub(crate) fn print_urls(ui: &Ui, cluster: &Cluster) -> Result<(), Failure> {
         ui.json(&json!({ "type": "dsn", "database": &*database.name, "url": url, "secret": secret }))?;
         ui.print(&format!("{url}\n  password: {HACLUSTER} secrets get {secret}\n"))?;
     }
+    if inventory.postgres.tls_certificate.is_none() {
+        ui.print(&format!("  CA for PGSSLROOTCERT: {HACLUSTER} output ca_certificate\n"))?;
+    }
     Ok(())
 }
 
@@ -51,7 +54,7 @@ fn database_url(cluster: &Cluster, database: &PostgresDatabase) -> String {
         .find(|host| host.has(instance))
         .map_or("HOST".to_owned(), |host| host.address.to_string());
     format!(
-        "postgresql://{}@{host}:{port}/{}?sslmode=require",
+        "postgresql://{}@{host}:{port}/{}?sslmode=verify-full",
         escape::url(&database.owner),
         escape::url(&database.name)
     )
@@ -68,7 +71,9 @@ fn primary_url(cluster: &Cluster, user: &str, database: &str) -> String {
         None => (members.join(","), "&target_session_attrs=read-write"),
     };
     let (user, database) = (escape::url(user), escape::url(database));
-    format!("postgresql://{user}@{hosts}/{database}?sslmode=require{extra_options}")
+    // The user's own certificate need not contain these addresses.
+    let mode = if cluster.inventory.postgres.tls_certificate.is_some() { "verify-ca" } else { "verify-full" };
+    format!("postgresql://{user}@{hosts}/{database}?sslmode={mode}{extra_options}")
 }
 
 #[cfg(test)]
@@ -96,8 +101,8 @@ mod tests {
         std::fs::write(&file, include_str!("../../../../inventories/lab.toml").to_owned() + more).unwrap();
         let workspace = load_workspace(file);
         let url = super::database_url(&workspace, &workspace.inventory.postgres.database[0]);
-        assert_eq!(url, "postgresql://shop@192.168.15.200:5432/shop?sslmode=require");
+        assert_eq!(url, "postgresql://shop@192.168.15.200:5432/shop?sslmode=verify-full");
         let url = super::database_url(&workspace, &workspace.inventory.postgres.database[1]);
-        assert_eq!(url, "postgresql://shop@192.168.15.101:5433/heat?sslmode=require");
+        assert_eq!(url, "postgresql://shop@192.168.15.101:5433/heat?sslmode=verify-full");
     }
 }

@@ -1,5 +1,5 @@
 //! Reports replication slots in `status`: those whose consumer is lagging, and the logical slots
-//! that Patroni would drop. The submodules add the server certificate, the collation versions
+//! that a failover would lose. The submodules add the server certificate, the collation versions
 //! and the copy of an online upgrade.
 
 mod certificate;
@@ -13,13 +13,14 @@ use crate::facts::services::sql::{SqlQuery, SqlResult};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 
-/// The query for the WAL that each replication slot retains and its limit, in megabytes. It returns
-/// nothing on a standby, whose slots are copies.
+/// The query for the WAL that each replication slot retains and its limit, in megabytes. A standby returns
+/// only the names of its logical slots.
 const QUERY: &str = "select slot_name as name, slot_type = 'logical' as is_logical,
-    wal_status is not distinct from 'lost' as is_lost,
-    greatest(pg_wal_lsn_diff(pg_current_wal_lsn(), restart_lsn)::bigint >> 20, 0) as retained_mb,
+    wal_status is not distinct from 'lost' and not pg_is_in_recovery() as is_lost,
+    case when pg_is_in_recovery() then 0
+        else greatest(pg_wal_lsn_diff(pg_current_wal_lsn(), restart_lsn)::bigint >> 20, 0) end as retained_mb,
     (select nullif(setting::bigint, -1) from pg_settings where name = 'max_slot_wal_keep_size') as limit_mb
-    from pg_replication_slots where not temporary and not pg_is_in_recovery()";
+    from pg_replication_slots where not temporary and (slot_type = 'logical' or not pg_is_in_recovery())";
 
 const UPGRADE_SLOT_PREFIX: &str = "hacluster_upgrade_";
 
@@ -52,16 +53,15 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
             // A subscription creates its own `pg_` slots during the initial synchronization.
             let is_internal = slot.name.starts_with(UPGRADE_SLOT_PREFIX) || slot.name.starts_with("pg_");
             if slot.is_logical && !is_declared(&slot.name) && !is_internal {
-                undeclared.push(slot.name);
+                undeclared.push(format!("{} on {}", slot.name, host.name));
             }
         }
     }
     upgrade_copy::add_state(cluster, &mut section);
     if !undeclared.is_empty() {
         let names = undeclared.join(", ");
-        let text = format!(
-            "{names}: not declared in [[postgres.slot]], so each slot is dropped when its consumer disconnects"
-        );
+        let text =
+            format!("{names}: not declared in [[postgres.slot]], so the next primary will lack such a slot");
         section.lines.push(("logical slots", text, LineSeverity::Warning));
     }
     certificate::add_expiry(cluster, &mut section);

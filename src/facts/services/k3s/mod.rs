@@ -52,7 +52,13 @@ pub(crate) fn probe_task(endpoint: &K3sEndpoint) -> Task {
         tls("client-admin.key"),
         urls.join(" "),
     );
-    etcd::probe_task(&endpoint.etcd()).then(&Task::shell(&requests))
+    let ca_hash = Task::call("print_match", [&format!("{data}/server/token"), "^(K10[0-9a-f]{64})::"]);
+    etcd::probe_task(&endpoint.etcd()).then(&ca_hash).then(&Task::shell(&requests))
+}
+
+/// Returns the hash of the cluster's CA, with which the server's full token starts.
+pub(crate) fn parse_ca_hash(body: &str) -> Option<String> {
+    body.lines().find_map(|line| line.strip_prefix("K10")).map(str::to_owned)
 }
 
 /// Parses the probe's output. K3s appends eight characters to a node's name to form its member

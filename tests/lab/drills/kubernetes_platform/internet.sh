@@ -1,20 +1,48 @@
-#!/bin/sh
-# Runs the ACME CA Pebble, and the stand-ins for Cloudflare's DNS, API and edge, whose files are in /opt.
-# Prints the CA certificates that a client needs.
-set -eu
-address=192.168.15.50
-DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends pebble python3 </dev/null >&2
-cd /opt
-create() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 "$@"; }
-create -subj /CN=root -keyout root.key -out root.crt -addext keyUsage=keyCertSign
-create -subj /CN=internet -keyout tls.key -out tls.crt -CA root.crt -CAkey root.key -addext basicConstraints=CA:FALSE \
-    -addext "subjectAltName=DNS:api.cloudflare.com,DNS:acme-v02.api.letsencrypt.org,DNS:*.cftunnel.com,IP:$address"
-cat root.crt >>tls.crt
-cat >pebble.json <<'END'
-{"pebble": {"listenAddress": ":14000", "managementListenAddress": ":15000", "certificate": "tls.crt", "privateKey": "tls.key"}}
-END
-systemd-run -qd -u pebble -E PEBBLE_VA_NOSLEEP=1 -E PEBBLE_AUTHZREUSE=0 pebble -config pebble.json -dnsserver $address:53
-systemd-run -qd -u zone python3 zone.py $address tls.crt tls.key https://$address:14000/dir
-systemd-run -qd -u edge /opt/edge tls.crt tls.key tunnel-secret
-cat root.crt
-curl -qfsS --retry 30 --retry-connrefused --retry-delay 1 --cacert root.crt https://$address:15000/roots/0
+# shellcheck shell=bash
+# The Internet of the Kubernetes drills, on the host INTERNET_HOST with the address INTERNET, and clients of their URL.
+PLATFORM=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
+# shellcheck source=../../lib/kubernetes.sh
+. "$PLATFORM/../../lib/kubernetes.sh"
+NODES=(node1 node2 node3) NAME=app.example.org VIP=192.168.15.100
+server=node1
+
+kube() { lab enter "$server" kubectl --request-timeout=20s "$@"; }
+page() { curl -qfsS -m 3 --cacert internet.crt --connect-to "::$VIP:" "https://$NAME$1"; }
+page_through_tunnel() { curl -qfsS -m 3 --connect-to "::$INTERNET:8080" "http://$NAME$1" "${@:2}"; }
+record() { echo "$*" | tee -a results; }
+patiently() { HACLUSTER_LAB_SLOWER=$((4 * ${HACLUSTER_LAB_SLOWER:-1})) eventually slowly "$@"; }
+slowly() { "$@" || { sleep 4 && return 1; }; }
+
+# archive_of REFERENCE: prints the path of an image in the offline bundle.
+archive_of() { echo "bundle/$(tr /: += <<<"$1").x86_64.tar"; }
+
+# bundle_image REFERENCE PROGRAM: adds an image that trusts the lab's Internet to the offline bundle.
+bundle_image() {
+    install -D -t "images/$2" "programs/$2"
+    install -D internet.crt "images/$2/etc/ssl/certs/ca-certificates.crt"
+    pack_image "$(archive_of "$1")" "$1" "images/$2" "/$2"
+}
+
+download_programs() {
+    local name
+    mkdir -p programs
+    for name in cloudflared cert-manager; do tar -C programs -xf "$(lab program $name)"; done
+}
+
+start_internet() {
+    # The mock of the DNS API contains the token that it expects.
+    install -m 0700 programs/edge "$PLATFORM/../../zone.py" "$(lab root "$INTERNET_HOST")/opt"
+    lab sh "$INTERNET_HOST" sh -s "$INTERNET" <"$PLATFORM/internet_host.sh" >internet.crt
+    bundle_image docker.io/cloudflare/cloudflared:2026.10.2 cloudflared
+    printf lab-dns-token | hacluster secrets set cloudflare-dns
+}
+
+# Pins the lab's manifest in the copy of the playbook.
+supply_cert_manager() {
+    local sum
+    bundle_image quay.io/jetstack/cert-manager-controller:v1.21.1 controller
+    cat programs/crds/*.yaml "$PLATFORM/cert-manager.yaml" >manifest
+    sum=$(sha256sum manifest | cut -c-64)
+    mv manifest "bundle/$sum"
+    sed -Ei "s/[0-9a-f]{64}/$sum/; /cert-manager-(webhook|cainjector)/d" playbooks/cert-manager.toml
+}

@@ -39,6 +39,7 @@ fn run(stage: &mut Stage) -> Result<String> {
     kubernetes::write_playbook(stage, &servers, &[])?;
     kubernetes::bundle_lab_images(stage, &[("docker.io/library/traefik:v3.7.1", "traefik.tar")])?;
     kubernetes::bundle_metallb(stage)?;
+    kubernetes::copy_cert_manager_playbook(stage)?;
     SITE.prepare(stage)?;
     NODES.into_iter().try_for_each(|node| kubernetes::install_runtime(stage, node))?;
     private_registry::add_to_inventory(stage)?;

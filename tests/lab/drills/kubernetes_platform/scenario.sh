@@ -4,17 +4,9 @@
 HERE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 # shellcheck source=../scenario_helpers.sh
 . "$HERE/../scenario_helpers.sh"
-# shellcheck source=../../lib/kubernetes.sh
-. "$HERE/../../lib/kubernetes.sh"
-NODES=(node1 node2 node3) NAME=app.example.org VIP=192.168.15.100 INTERNET=192.168.15.50
-server=node1
-
-kube() { lab enter $server kubectl --request-timeout=20s "$@"; }
-page() { curl -qfsS -m 3 --cacert internet.crt --connect-to "::$VIP:" "https://$NAME$1"; }
-page_through_tunnel() { curl -qfsS -m 3 --connect-to "::$INTERNET:8080" "http://$NAME$1"; }
-record() { echo "$*" | tee -a results; }
-patiently() { HACLUSTER_LAB_SLOWER=$((4 * ${HACLUSTER_LAB_SLOWER:-1})) eventually slowly "$@"; }
-slowly() { "$@" || { sleep 4 && return 1; }; }
+INTERNET_HOST=nas INTERNET=192.168.15.50
+# shellcheck source=internet.sh
+. "$HERE/internet.sh"
 
 # returns_within SECONDS TITLE COMMAND...: measures the time until the command prints the application's page.
 returns_within() {
@@ -24,42 +16,15 @@ returns_within() {
     ((SECONDS - start < $1))
 }
 
-# bundle_image REFERENCE PROGRAM: adds an image that trusts the lab's Internet to the offline bundle.
-bundle_image() {
-    install -D -t "images/$2" "programs/$2"
-    install -D internet.crt "images/$2/etc/ssl/certs/ca-certificates.crt"
-    pack_image "bundle/$(tr /: += <<<"$1").x86_64.tar" "$1" "images/$2" "/$2"
-}
-
 download() {
-    local name
-    mkdir -p programs
-    for name in cloudflared cert-manager; do tar -C programs -xf "$(lab program $name)"; done
+    download_programs
     lab packages pebble nfs-common
-}
-
-start_internet() {
-    # The mock of the DNS API contains the token that it expects.
-    install -m 0700 programs/edge "$HERE/../../zone.py" "$(lab root nas)/opt"
-    lab sh nas sh -s <"$HERE/internet.sh" >internet.crt
-    bundle_image docker.io/cloudflare/cloudflared:2026.10.2 cloudflared
-    jq -cjn '{a: "account", t: "6ff42ae2-765d-4adf-8112-31c55c1551ef", s: ("tunnel-secret" | @base64)} | @base64' |
-        hacluster secrets set tunnel
-    printf lab-dns-token | hacluster secrets set cloudflare-dns
-}
-
-# Overrides the playbook with a copy that pins the lab's manifest.
-supply_cert_manager() {
-    local sum
-    bundle_image quay.io/jetstack/cert-manager-controller:v1.21.1 controller
-    cat programs/crds/*.yaml "$HERE/cert-manager.yaml" >manifest
-    sum=$(sha256sum manifest | cut -c-64)
-    mv manifest "bundle/$sum"
-    sed -E "s/[0-9a-f]{64}/$sum/; /cert-manager-(webhook|cainjector)/d" "$HERE/../../../../playbooks/cert-manager.toml" >playbooks/cert-manager.toml
 }
 
 install_cluster() {
     local node start=$SECONDS
+    jq -cjn '{a: "account", t: "6ff42ae2-765d-4adf-8112-31c55c1551ef", s: ("tunnel-secret" | @base64)} | @base64' |
+        hacluster secrets set tunnel
     for node in "${NODES[@]}"; do lab sh "$node" sh -s <"$HERE/../../apps/fake_nfs.sh"; done
     apply >apply.log
     record "applied in $((SECONDS - start)) s"
@@ -69,7 +34,7 @@ install_cluster() {
     eventually prints 0 'ingress cert ' hacluster status
 }
 
-has_event() { prints 0 found lab enter $server runuser -u postgres -- psql -XAtd app -c "select 'found' from events where kind = '$1'"; }
+has_event() { prints 0 found lab enter "$server" runuser -u postgres -- psql -XAtd app -c "select 'found' from events where kind = '$1'"; }
 
 workloads() {
     local node

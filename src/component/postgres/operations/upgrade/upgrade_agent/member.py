@@ -179,7 +179,7 @@ class Member:
         with shielded():
             stop_unit(UNIT)
             # After a failover during the copy, the publications are on a member without a record.
-            # If the server is down, Patroni drops the slots when it no longer ignores them.
+            # If the server is down, its logical slots stay until the next discard.
             if accepts_clients(live := self.live()):
                 remove_publications(live)
             if self.name == (self.patroni.cluster()["leader"] or (self.state and self.state.primary)):
