@@ -5,6 +5,7 @@
 
 mod import_cycles;
 mod environment;
+mod lookups;
 mod process;
 
 use std::fs;

@@ -15,7 +15,8 @@ use crate::connection::connect;
 use crate::exec::now;
 use crate::facts::{Facts, Needs, probe_body};
 use crate::inventory::product::postgres::sizing::NodeSizing;
-use crate::playbook::expand::{Resource, needs};
+use crate::pipeline::snapshot::plan_needs;
+use crate::playbook::expand::Resource;
 use crate::playbook::render::{RenderError, Renderer};
 use crate::project::options::Globals;
 use crate::project::secrets_access::SecretsAccess;
@@ -63,7 +64,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RenderArgs) -> Result<Exit,
 /// Prints the probe script that `plan` sends to `host`.
 fn print_probe_script(ui: &Ui, workspace: &Workspace, host: &str) -> Result<Exit, Failure> {
     workspace.check_hosts([&host.to_owned()])?;
-    let all = needs(&workspace.resources);
+    let all = plan_needs(workspace);
     let text = probe_body(all.get(host).unwrap_or(&Needs::default()), "hacluster");
     ui.json(&json!({ "type": "probe", "host": host, "text": text }))?;
     ui.print(&text)?;

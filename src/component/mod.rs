@@ -2,7 +2,7 @@
 //!
 //! Most components are defined entirely in `playbooks/` and need no code. A product has a directory
 //! here if it needs inventory rules (`checks`), quorum rules (`group`), a linter (`lint`), resource kinds,
-//! a section in `status`, a failure analysis for `explain faults` (`losses`), or work that a command
+//! a part in a plan (`plan_checks`), a section in `status`, a failure analysis for `explain faults` (`losses`), or work that a command
 //! performs outside a plan (`operations`).
 //!
 //! The engine never imports this module. It defines interfaces, and [`register`] passes it the
@@ -38,6 +38,7 @@ pub(crate) mod redis;
 pub(crate) mod sentinel;
 pub(crate) mod service_parameters;
 pub(crate) mod node_loss_impact;
+pub(crate) mod plan_checks;
 pub(crate) mod registry;
 
 pub use registry::register;

@@ -21,7 +21,7 @@ pub struct View {
     pub state_file_hashes: BTreeMap<String, BTreeSet<String>>,
     /// The hosts that have each IP address.
     pub addresses: BTreeMap<String, Vec<String>>,
-    /// The public values that one host has and the files of others need, by the name in a file's `observed`.
+    /// The public values that one host has and the steps of others need, by the name in a step's `observed`.
     pub observed: BTreeMap<String, Vec<String>>,
 }
 
@@ -39,7 +39,9 @@ impl View {
                 }
             }
             view.observed.insert(format!("ssh_keys.{host}"), facts.identity.ssh_keys.clone());
-            view.observed.extend(facts.services.observed());
+            for (name, entry) in facts.services.observed(host) {
+                view.observed.entry(name).or_default().push(entry);
+            }
             let is_unreachable = view.unreachable.contains(host);
             view.services.add(host, &facts.services, is_unreachable);
         }

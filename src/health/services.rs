@@ -28,7 +28,7 @@ fn component_of<'r>(resource: &'r Resource, unit: &'r Unit) -> &'r str {
 }
 
 fn is_application(resource: &Resource) -> bool {
-    resource.playbook == "app-docker" && resource.step == "service"
+    resource.is_step("app-docker", "service")
 }
 
 fn unit_resources(workspace: &Workspace) -> impl Iterator<Item = (&Resource, &str, &Unit)> {

@@ -2,16 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use crate::component::plan_checks::Findings;
 use crate::connection::{checkout, unlisted_nodes};
 use crate::plan::ObservedState;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
-
-#[derive(Debug, Default)]
-pub(super) struct CheckoutFindings {
-    pub(super) warnings: Vec<String>,
-    pub(super) refusals: Vec<String>,
-}
 
 /// Compares the checkout with the cluster.
 ///
@@ -21,15 +16,14 @@ pub(super) async fn examine(
     workspace: &Workspace,
     observed: &ObservedState,
     probers: &BTreeMap<String, Prober>,
-) -> CheckoutFindings {
+) -> Findings {
     let commits = checkout::missing_commits(&workspace.file, observed);
     let warning = |commit: &String| {
         format!(
             "Warning: {commit}, so this plan may revert its changes. Run `git pull`, or merge that commit"
         )
     };
-    let mut findings =
-        CheckoutFindings { warnings: commits.iter().map(warning).collect(), refusals: Vec::new() };
+    let mut findings = Findings { warnings: commits.iter().map(warning).collect(), refusals: Vec::new() };
     let nodes = unlisted_nodes::find(&workspace.hosts, observed, probers).await;
     for node in nodes.iter().filter(|node| node.is_running && !node.is_in_inventory) {
         let text = format!("{}: {}", node.describe(workspace), node.advice());

@@ -1,26 +1,24 @@
-//! Takes a snapshot of all hosts and computes the plan from it.
+//! Takes a snapshot of all hosts and computes the plan from it. [`take_snapshot`] lists the phases.
 //!
-//! This module uses only read-only connections (probers), so it cannot change a host.
+//! This module uses only read-only connections (probers), so it cannot change a host. Products take part through
+//! `PlanChecks`.
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::Instant;
 
+use futures_util::future::join_all;
+
 use super::{data_loss, outdated_checkout};
 use crate::base::problem::Problems;
-use crate::component::app::image::tags;
-use crate::component::app::impact;
-use crate::component::dr::operations::guards;
-use crate::component::patroni::safety_changes;
-use crate::component::postgres::operations::unlogged_tables;
-use crate::component::postgres::systems::SystemCompatibility;
-use crate::connection::connect;
+use crate::component::plan_checks::{Findings, ProposedChanges};
+use crate::component::registry::plan_checks::PLAN_CHECKS;
+use crate::connection::{connect, ssh_host};
 use crate::exec::{EventSink, HostResults, now, probe_all};
 use crate::facts::{Fact, Needs};
-use crate::pipeline::preflight::{address_conflicts, checks, probe, public_addresses, requirements};
+use crate::pipeline::preflight::{address_conflicts, checks, interfaces, probe, public_addresses};
 use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, PlanPermissions, Selection, disruption};
 use crate::playbook::expand::Resource;
 use crate::playbook::expand::needs;
-use crate::playbook::group::GroupId;
 use crate::playbook::resource::Change;
 use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
@@ -51,15 +49,23 @@ pub(crate) struct PlanSnapshot {
 }
 
 impl PlanSnapshot {
-    /// Restricts the snapshot's changes and effects to `selection`.
-    fn select(mut self, workspace: &Workspace, selection: &Selection) -> Self {
-        let (planner, view) = (workspace.planner(), &self.observed.view);
-        self.left_out = planner.excluded_changes(selection, &self.plan, view);
-        if !self.left_out.is_empty() {
-            self.effects = planner.filter_plan(&self.plan, &self.left_out, view).effects;
-        }
-        self.selection_text = selection.description();
-        self
+    /// Returns a snapshot whose changes and effects are restricted to `selection`.
+    fn new(
+        workspace: &Workspace,
+        observed: ObservedState,
+        started_at: Instant,
+        plan: Plan,
+        selection: &Selection,
+    ) -> Self {
+        let (planner, view) = (workspace.planner(), &observed.view);
+        let left_out = planner.excluded_changes(selection, &plan, view);
+        let effects = if left_out.is_empty() {
+            plan.effects.clone()
+        } else {
+            planner.filter_plan(&plan, &left_out, view).effects
+        };
+        let (selection_text, contents, refusals) = (selection.description(), BTreeMap::new(), Vec::new());
+        Self { observed, started_at, plan, left_out, effects, selection_text, contents, refusals }
     }
 
     /// Returns the selected changes.
@@ -83,8 +89,10 @@ pub(crate) struct SnapshotOptions {
     pub(crate) selection: Selection,
 }
 
-/// Probes the hosts, generates missing secrets, computes the plan and runs the preflight checks.
-/// Also fetches file contents if diffs are requested.
+/// Runs the phases of a plan.
+///
+/// The orphans and the right to generate a secret are known only from the ledgers, so those two phases complete the
+/// workspace. All others only read it.
 pub(crate) async fn take_snapshot(
     workspace: &mut Workspace,
     ui: &Ui,
@@ -93,100 +101,134 @@ pub(crate) async fn take_snapshot(
     sink: &dyn EventSink,
 ) -> Result<PlanSnapshot, Failure> {
     let started_at = Instant::now();
-    let mut observed = connect::observe(workspace, reached, &all_needs(workspace), sink).await?;
-    connect::check_single_cluster(&observed)?;
-    Box::pin(guards::check_plan(workspace, &observed)).await?;
-    Problems::check(SystemCompatibility::new(workspace, &observed).errors())?;
-    Problems::check(requirements::unmet_requirements(workspace, &observed))?;
+    let mut observed = connect::observe(workspace, reached, &plan_needs(workspace), sink).await?;
+    check_nodes(workspace, &observed).await?;
     add_and_probe_orphans(workspace, &mut observed, reached, options.allowed.destroy, sink).await?;
     workspace.check_selection(&options.selection, observed.unreachable.keys())?;
     workspace.ensure_secrets(&observed, ui)?;
-    Problems::check(requirements::unusable_certificates(workspace, &observed))?;
-    let warnings = Box::pin(tags::examine(workspace, &observed, &reached.ok)).await;
-    let mut plan = workspace.planner().plan(&observed)?;
-    let ownership_queries = plan.package_ownership_needs();
-    if !ownership_queries.is_empty() {
-        observed.update(probe_all(&reached.ok, &ownership_queries, &()).await.ok, now());
-        plan = workspace.planner().plan(&observed)?;
+
+    let workspace = &*workspace;
+    check_secrets(workspace, &observed)?;
+    let plan = compute_plan(workspace, &mut observed, reached).await?;
+    let mut snapshot = PlanSnapshot::new(workspace, observed, started_at, plan, &options.selection);
+    if options.diff {
+        snapshot.contents = fetch_contents(&snapshot.plan, reached).await;
     }
-    let contents = if options.diff { fetch_contents(&plan, reached).await } else { BTreeMap::new() };
-    let (left_out, effects, selection_text) = (ExcludedChanges::new(), plan.effects.clone(), String::new());
-    let refusals = Vec::new();
-    let reading =
-        PlanSnapshot { observed, started_at, plan, left_out, effects, selection_text, contents, refusals };
-    let mut reading = reading.select(workspace, &options.selection);
-    add_warnings(workspace, &mut reading, warnings);
-    run_preflight_checks(workspace, &mut reading, reached, sink).await;
-    if reading.selected_changes().next().is_some() {
-        let findings = Box::pin(outdated_checkout::examine(workspace, &reading.observed, &reached.ok)).await;
-        reading.effects.extend(findings.warnings);
-        reading.refusals.extend(findings.refusals);
-        add_data_losses(workspace, &mut reading, options.allowed.destroy);
-    }
-    Ok(reading)
+    let Findings { warnings, refusals } = review(workspace, &snapshot, reached, options, sink).await;
+    snapshot.effects.extend(warnings);
+    snapshot.refusals = refusals;
+    Ok(snapshot)
 }
 
-fn all_needs(workspace: &Workspace) -> BTreeMap<String, Needs> {
+/// Returns the facts that a plan collects, by host.
+pub(crate) fn plan_needs(workspace: &Workspace) -> BTreeMap<String, Needs> {
     let mut needs = needs(&workspace.resources);
     // Hosts without resources are probed too, because their ledgers may list orphans.
     for name in managed_host_names(workspace) {
         needs.entry(name.to_owned()).or_default();
     }
-    requirements::add_needs(&workspace.hosts, &mut needs);
-    tags::add_needs(workspace, &mut needs);
+    for product in PLAN_CHECKS {
+        product.add_needs(workspace, &mut needs);
+    }
     needs
 }
 
-/// Lists the data that the plan abandons or destroys, and refuses the plan unless that is allowed.
-fn add_data_losses(workspace: &Workspace, reading: &mut PlanSnapshot, is_allowed: bool) {
-    let losses = data_loss::describe(workspace, &reading.observed, reading.selected_changes());
-    if !losses.is_empty() && !is_allowed {
-        reading.refusals.push(format!("{}; --allow-destroy accepts this", losses.join("; ")));
+async fn check_nodes(workspace: &Workspace, observed: &ObservedState) -> Result<(), Failure> {
+    connect::check_single_cluster(observed)?;
+    for product in PLAN_CHECKS {
+        product.check_nodes(workspace, observed).await?;
     }
-    reading.effects.extend(losses);
+    Problems::check(ssh_host::missing_addresses(workspace, &observed.facts).into_iter().collect())?;
+    Ok(())
 }
 
-/// Runs the preflight checks on the selected changes, and stores the refusals and remarks in `reading`.
-async fn run_preflight_checks(
+fn check_secrets(workspace: &Workspace, observed: &ObservedState) -> Result<(), Problems> {
+    let problems = PLAN_CHECKS.iter().flat_map(|product| product.check_secrets(workspace, observed));
+    Problems::check(problems.collect()).map(drop)
+}
+
+/// Computes the plan, and again if it depends on the packages that own existing files.
+async fn compute_plan(
     workspace: &Workspace,
-    reading: &mut PlanSnapshot,
+    observed: &mut ObservedState,
     reached: &HostResults<Prober>,
+) -> Result<Plan, Problems> {
+    let plan = workspace.planner().plan(observed)?;
+    let ownership_queries = plan.package_ownership_needs();
+    if ownership_queries.is_empty() {
+        return Ok(plan);
+    }
+    observed.update(probe_all(&reached.ok, &ownership_queries, &()).await.ok, now());
+    workspace.planner().plan(observed)
+}
+
+/// Collects the warnings and refusals of the selected changes.
+async fn review(
+    workspace: &Workspace,
+    snapshot: &PlanSnapshot,
+    reached: &HostResults<Prober>,
+    options: &SnapshotOptions,
     sink: &dyn EventSink,
-) {
-    let (conflicts, probed) = tokio::join!(
-        address_conflicts::find_conflicts(
-            workspace,
-            &reading.observed,
-            reading.selected_changes(),
-            reached,
-            sink
-        ),
-        probe::probe_hosts(workspace, &reading.observed, reading.selected_changes(), reached),
+) -> Findings {
+    let (observed, changes) = (&snapshot.observed, Vec::from_iter(snapshot.selected_changes()));
+    let proposed = ProposedChanges { workspace, observed, probers: &reached.ok, changes: &changes };
+    let general = general_findings(proposed, snapshot);
+    let (of_products, of_hosts) = tokio::join!(
+        join_all(PLAN_CHECKS.map(|product| product.review(proposed))),
+        probe_preconditions(proposed, reached, sink),
     );
-    let (observed, chosen) = (&reading.observed, || reading.selected_changes());
-    let mut refusals = checks::failed_assertions(reading.plan.changes());
-    refusals.extend(checks::host_blockers(observed, chosen()));
-    refusals.extend(conflicts.refusals);
-    refusals.extend(requirements::missing_interfaces(workspace, observed, chosen()));
-    refusals.extend(requirements::incomplete_overlay(workspace, observed, chosen()));
-    refusals.extend(probed.blockers);
-    refusals.extend(requirements::lost_timescaledb_extension(&workspace.inventory, observed));
-    refusals.extend(requirements::major_version_mismatch(workspace, observed, chosen()));
-    refusals.extend(requirements::removed_upgrade_copy(workspace, observed, chosen()));
-    let changes: Vec<&Assessment> = chosen().collect();
-    refusals.extend(disruption::refusals(&workspace.resources, &changes, observed));
+    let mut all = Vec::from_iter(of_products.into_iter().chain([general, of_hosts]));
+    if !changes.is_empty() {
+        all.push(Box::pin(outdated_checkout::examine(workspace, observed, &reached.ok)).await);
+        all.push(data_losses(proposed, options.allowed.destroy));
+    }
+    all.into_iter().collect()
+}
+
+/// Returns the findings that need no further facts, and concern no particular product.
+fn general_findings(proposed: ProposedChanges<'_>, snapshot: &PlanSnapshot) -> Findings {
+    let ProposedChanges { workspace, observed, changes, .. } = proposed;
+    let mut refusals = checks::failed_assertions(snapshot.plan.changes());
+    refusals.extend(checks::host_blockers(observed, changes.iter().copied()));
+    refusals.extend(interfaces::missing_interfaces(workspace, observed, changes.iter().copied()));
+    refusals.extend(disruption::refusals(&workspace.resources, changes, observed));
     refusals.extend(disruption::unfinished_changes(
         &workspace.graph,
         &workspace.resources,
-        &changes,
+        changes,
         observed,
     ));
-    if disruption::moves_leader(GroupId::PATRONI, &workspace.resources, &changes, &observed.view) {
-        refusals.extend(unlogged_tables::check_move(workspace, &observed.view, &reached.ok).await.err());
+    let is_slow = snapshot.started_at.elapsed() >= workspace.inventory.ssh.probe_timeout.length()
+        && changes.iter().any(|one| matches!(one.change, Change::Unreadable(_)));
+    let slow =
+        "Warning: some resources could not be read. If their node is slow, raise `probe_timeout` in [ssh]";
+    let warnings =
+        is_slow.then(|| slow.to_owned()).into_iter().chain(public_addresses::warnings(workspace, observed));
+    Findings { warnings: warnings.collect(), refusals }
+}
+
+/// Probes the nodes on which the changes install or start something.
+async fn probe_preconditions(
+    ProposedChanges { workspace, observed, changes, .. }: ProposedChanges<'_>,
+    reached: &HostResults<Prober>,
+    sink: &dyn EventSink,
+) -> Findings {
+    let (conflicts, probed) = tokio::join!(
+        address_conflicts::find_conflicts(workspace, observed, changes.iter().copied(), reached, sink),
+        probe::probe_hosts(workspace, observed, changes.iter().copied(), reached),
+    );
+    Findings {
+        warnings: [conflicts.remarks, probed.remarks].concat(),
+        refusals: [conflicts.refusals, probed.blockers].concat(),
     }
-    reading.refusals = refusals;
-    reading.effects.extend(conflicts.remarks);
-    reading.effects.extend(probed.remarks);
+}
+
+/// Lists the data that the changes abandon or destroy, and refuses them unless that is allowed.
+fn data_losses(proposed: ProposedChanges<'_>, is_allowed: bool) -> Findings {
+    let losses = data_loss::describe(proposed.workspace, proposed.observed, proposed.changes.iter().copied());
+    let refusal = (!losses.is_empty() && !is_allowed)
+        .then(|| format!("{}; --allow-destroy accepts this", losses.join("; ")));
+    Findings { warnings: losses, refusals: refusal.into_iter().collect() }
 }
 
 /// Adds the orphaned resources to the graph and probes their current state.
@@ -248,18 +290,4 @@ pub(crate) async fn fetch_contents(plan: &Plan, reached: &HostResults<Prober>) -
 /// Returns `Exit::Unreachable` if any host is unreachable.
 pub(crate) fn reachability_exit(observed: &ObservedState) -> Exit {
     if observed.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable }
-}
-
-fn add_warnings(workspace: &Workspace, reading: &mut PlanSnapshot, of_images: Vec<String>) {
-    let changes: Vec<_> = reading.selected_changes().collect();
-    let is_slow = reading.started_at.elapsed() >= workspace.inventory.ssh.probe_timeout.length()
-        && changes.iter().any(|one| matches!(one.change, Change::Unreadable(_)));
-    let mut interruptions = impact::describe(workspace, &reading.observed, &changes);
-    interruptions.extend(safety_changes::describe(&changes));
-    reading.effects.extend(interruptions.into_iter().chain(of_images));
-    reading.effects.extend(is_slow.then(|| {
-        "Warning: some resources could not be read. If their node is slow, raise `probe_timeout` in [ssh]"
-            .to_owned()
-    }));
-    reading.effects.extend(public_addresses::warnings(workspace, &reading.observed));
 }

@@ -263,7 +263,7 @@ class App:
     def pull(self, image: str) -> None:
         self.history.add_image(image)
         self.history.remove_unused(keep=image)
-        pull_image(image, json.load(sys.stdin), os.environ.get("PEER_DIGEST"))
+        pull_image(image, **json.load(sys.stdin))
 
     def load(self, image: str) -> None:
         self.history.add_image(image)

@@ -5,6 +5,7 @@ use hacluster::base::problem::Problem;
 use hacluster::component::k3s::manifest::Manifest;
 use hacluster::component::nomad::job::NomadJob;
 use hacluster::inventory;
+use hacluster::playbook::resource::Kind;
 use serde_json::{Value as Json, json};
 
 use super::Cluster;
@@ -397,4 +398,41 @@ fn values_of_earlier_releases_are_accepted_and_near_misses_are_not() {
     );
     assert!(codes(DOCKER, "env.'#A' = 'x'").contains(&"HAC-W470"));
     assert!(codes(KUBERNETES, "quota.pods = '3'").contains(&"HAC-W469"));
+}
+
+#[test]
+fn a_node_pulls_the_build_that_the_other_nodes_of_its_application_have() {
+    let cluster = cluster(DOCKER, "hosts = ['node1', 'node2']");
+    let digest = |observed: &[&str]| {
+        let kind = cluster.resolved_with("node1/command:pull a/b:1 for web", "image_digests.a/b:1", observed);
+        let Ok(Kind::Command(pull)) = kind else { panic!("no command") };
+        serde_json::from_str::<Json>(pull.stdin.as_ref().unwrap().expose()).unwrap()["digest"].clone()
+    };
+    assert_eq!(digest(&["node3 a/b@sha256:33", "node2 a/b@sha256:22"]), "a/b@sha256:22");
+    assert_eq!(digest(&[]), Json::Null);
+}
+
+#[test]
+fn every_runtime_checks_the_volumes_of_an_image() {
+    for runtime in [NOMAD, KUBERNETES] {
+        let cluster = cluster(runtime, "ephemeral_volumes = ['/cache']");
+        let check = cluster.resources.iter().find(|own| own.step == "image-check").unwrap();
+        let Kind::Command(check) = cluster.resolved_kind(&check.id, |_| ()) else { panic!("no command") };
+        assert!(check.stdin.as_ref().unwrap().expose().contains("\"/cache\""), "{runtime}");
+    }
+}
+
+#[test]
+fn a_nomad_task_with_a_login_has_its_own_network() {
+    let network = |keys: &str| {
+        let app = format!("node_port = 20080\nnames = ['a.example.org']\n{keys}");
+        let job =
+            cluster(&format!("[edge]\n{NOMAD}"), &app).resolved_kind("cluster/nomad_job:app-web", |_| ());
+        let job: Json =
+            serde_json::from_str(job.downcast::<NomadJob>().unwrap().text.as_ref().unwrap().expose())
+                .unwrap();
+        job["TaskGroups"][0]["Tasks"][0]["Config"]["network_mode"].clone()
+    };
+    assert_eq!(network("basic_auth = { ann = 'secret://postgres-wiki' }"), "hacluster-task-20080");
+    assert_eq!(network(""), Json::Null);
 }

@@ -36,9 +36,6 @@ use crate::secrets::secret::Secret;
 use crate::secrets::{Secrets, scram};
 use crate::workspace::Workspace;
 
-/// The resources that are applied only after the old Patroni has stopped, because they conflict with it or
-/// affect its etcd.
-const DEFERRED_RESOURCES: [&str; 2] = ["assert:no-unmanaged-patroni", "unit:etcd.service"];
 /// The step that overwrites the old Patroni's configuration.
 const SETTINGS_STEP: &str = "patroni/settings";
 /// The step that starts the new Patroni.
@@ -116,7 +113,10 @@ fn adopt_cluster(
     ui.print(&describe_access_rules(&dynamic_config(&workspace)?))?;
     consent::confirm_cluster_name(ui, workspace.name(), confirm)?;
     // First apply everything that can coexist with the old Patroni.
-    workspace.resources.retain(|resource| !DEFERRED_RESOURCES.iter().any(|id| resource.id.ends_with(id)));
+    // These steps conflict with the old Patroni, or affect its etcd.
+    workspace.resources.retain(|resource| {
+        !resource.is_step("patroni", "no-unmanaged-patroni") && !resource.is_step("etcd", "mask-debian-unit")
+    });
     workspace.graph = Graph::build(&workspace.resources, &workspace.playbooks)?;
     let coexisting = SelectArgs { exclude: vec![SETTINGS_STEP.to_owned()], ..SelectArgs::default() };
     let exit = apply_selected(ui, &mut workspace, coexisting)?;

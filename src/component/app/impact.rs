@@ -2,13 +2,35 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::LocalBoxFuture;
+
+use super::image::tags;
 use crate::base::printed_command::HACLUSTER;
+use crate::component::plan_checks::{Findings, PlanChecks, ProposedChanges};
+use crate::facts::Needs;
 use crate::inventory::Inventory;
 use crate::inventory::product::app::{built_in_apps, database_user};
 use crate::inventory::tables::DeclaredTable;
 use crate::plan::{Assessment, ObservedState};
 use crate::playbook::resource::{Change, Kind};
 use crate::workspace::Workspace;
+
+pub(crate) struct AppChecks;
+
+impl PlanChecks for AppChecks {
+    fn add_needs(&self, workspace: &Workspace, needs: &mut BTreeMap<String, Needs>) {
+        tags::add_needs(workspace, needs);
+    }
+
+    fn review<'a>(&self, proposed: ProposedChanges<'a>) -> LocalBoxFuture<'a, Findings> {
+        let ProposedChanges { workspace, observed, probers, changes } = proposed;
+        Box::pin(async move {
+            let mut warnings = describe(workspace, observed, changes);
+            warnings.extend(tags::warnings(workspace, observed, probers).await);
+            Findings { warnings, ..Findings::default() }
+        })
+    }
+}
 
 /// Describes how the application departs from its source or its migrations, if it does.
 pub(crate) fn hold(inventory: &Inventory, app: &DeclaredTable<'_>) -> Option<String> {
@@ -23,11 +45,7 @@ pub(crate) fn hold(inventory: &Inventory, app: &DeclaredTable<'_>) -> Option<Str
     })
 }
 
-pub(crate) fn describe(
-    workspace: &Workspace,
-    observed: &ObservedState,
-    changes: &[&Assessment],
-) -> Vec<String> {
+fn describe(workspace: &Workspace, observed: &ObservedState, changes: &[&Assessment]) -> Vec<String> {
     if workspace.is_destroying {
         return Vec::new();
     }
@@ -54,17 +72,22 @@ fn interruption(workspace: &Workspace, observed: &ObservedState, change: &Assess
     let was_started =
         |unit: &str| observed.is_applied(&change.host, &format!("{}/unit:{unit}.service", change.host));
     let stops_first = |app: &DeclaredTable<'_>| app.text("name") == name && app.values["stop_first"] == true;
-    match (&*resource.playbook, &*resource.step, &change.kind) {
-        ("app-docker", "release", _) if built_in_apps(&workspace.inventory).iter().any(stops_first) => {
+    match &change.kind {
+        _ if resource.is_step("app-docker", "release")
+            && built_in_apps(&workspace.inventory).iter().any(stops_first) =>
+        {
             was_started(&format!("app-{name}"))
                 .then(|| format!("{name} stops on each node until its new container is healthy"))
         }
-        ("compose", "standby", _) if change.change.new_value("state").is_some() => {
+        _ if resource.is_step("compose", "standby") && change.change.new_value("state").is_some() => {
             was_started(&format!("compose-{name}")).then(|| {
                 format!("the project {name} is down until its new node has restored the data of the old one")
             })
         }
-        ("app-docker" | "compose", _, Kind::Gone(orphan)) if matches!(orphan.kind, Kind::Unit(_)) => {
+        Kind::Gone(orphan)
+            if matches!(orphan.kind, Kind::Unit(_))
+                && (resource.playbook == "app-docker" || resource.playbook == "compose") =>
+        {
             change.id.ends_with(&format!("-{name}.service")).then(|| format!("{name} stops, and is removed"))
         }
         _ => None,

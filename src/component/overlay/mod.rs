@@ -8,4 +8,5 @@
 
 pub(crate) mod checks;
 pub(crate) mod keys;
+pub(crate) mod plan_checks;
 pub(crate) mod status;

@@ -1,9 +1,23 @@
 //! The lines of a plan that explain a change to how commits and the primary are protected.
 
-use super::dynamic_config::PatroniConfig;
-use crate::plan::Assessment;
+use std::future::ready;
 
-pub(crate) fn describe(changes: &[&Assessment]) -> Vec<String> {
+use futures_util::FutureExt as _;
+use futures_util::future::LocalBoxFuture;
+
+use super::dynamic_config::PatroniConfig;
+use crate::component::plan_checks::{Findings, PlanChecks, ProposedChanges};
+
+pub(crate) struct SafetyChanges;
+
+impl PlanChecks for SafetyChanges {
+    fn review<'a>(&self, proposed: ProposedChanges<'a>) -> LocalBoxFuture<'a, Findings> {
+        ready(Findings { warnings: describe(proposed), ..Findings::default() }).boxed_local()
+    }
+}
+
+fn describe(proposed: ProposedChanges<'_>) -> Vec<String> {
+    let changes = proposed.changes;
     let settings =
         changes.iter().filter(|one| one.kind.is::<PatroniConfig>()).flat_map(|one| one.change.fields());
     let is_on = |value: &str| matches!(value, "true" | "quorum");
@@ -21,7 +35,7 @@ pub(crate) fn describe(changes: &[&Assessment]) -> Vec<String> {
             _ => None,
         }
     });
-    let loads_watchdog = changes.iter().any(|one| one.id.ends_with("/command:software-watchdog"));
+    let loads_watchdog = proposed.has_step("patroni", "software-watchdog");
     let watchdog = loads_watchdog
         .then_some("a watchdog resets the primary's machine if Patroni hangs, except in a container");
     replication.chain(watchdog).map(str::to_owned).collect()

@@ -18,6 +18,7 @@ pub mod extension;
 pub mod extension_files;
 pub mod grant;
 pub(crate) mod operations;
+pub(crate) mod plan_checks;
 pub mod runtime_config;
 pub mod password;
 pub mod role_audit;

@@ -5,6 +5,7 @@ pub(crate) mod functions;
 mod groups;
 mod kinds;
 mod linters;
+pub(crate) mod plan_checks;
 pub(crate) mod sections;
 
 use super::patroni::restarts::PostgresRestarts;

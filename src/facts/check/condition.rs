@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use crate::base::shell::{quote, words};
 use crate::base::url::UrlParts;
+use crate::facts::services::docker;
 use crate::facts::services::sql::SqlQuery;
 use crate::facts::task::Task;
 
@@ -19,6 +20,7 @@ pub(super) enum Condition {
     Tcp { server: String, seconds: String },
     Http { url: String, ca: Option<String>, seconds: String },
     Unit { name: String, state: String },
+    Image(String),
     Query(SqlQuery),
     Not(Box<Self>),
     All(Vec<Self>),
@@ -28,7 +30,7 @@ pub(super) enum Condition {
 impl Condition {
     pub(super) fn is_passive(&self) -> bool {
         match self {
-            Self::Shell(_) | Self::Tcp { .. } | Self::Http { .. } | Self::Query(_) => false,
+            Self::Shell(_) | Self::Tcp { .. } | Self::Http { .. } | Self::Image(_) | Self::Query(_) => false,
             Self::Not(inner) => inner.is_passive(),
             Self::All(parts) | Self::Any(parts) => parts.iter().all(Self::is_passive),
             _ => true,
@@ -57,6 +59,7 @@ impl Condition {
                 words(curl.into_iter().chain(ca).chain([&**url]))
             }
             Self::Unit { name, state } => words(["systemctl", "-q", &format!("is-{state}"), "--", name]),
+            Self::Image(image) => docker::has_image_command(image),
             Self::Query(query) => query.check_command(),
             Self::Not(inner) => format!("! {}", inner.operand()),
             Self::All(parts) => join(parts, " && "),
@@ -92,6 +95,7 @@ impl Condition {
                 Task::call("check_server", [&server.ip().to_string(), &server.port().to_string(), seconds])
             }
             Self::Http { url, seconds, .. } => http_task(url, seconds)?,
+            Self::Image(image) => docker::has_image_task(image),
             Self::Not(inner) => inner.task().negated(),
             Self::All(parts) => parts.iter().map(Self::task).reduce(|first, next| first.and(&next))?,
             Self::Any(parts) => parts.iter().map(Self::task).reduce(|first, next| first.or(&next))?,

@@ -9,13 +9,14 @@ use crate::base::url::UrlParts;
 use crate::facts::services::sql::SqlQuery;
 
 /// The key that selects each kind of condition, and the other keys that it takes.
-const KINDS: [(&str, &[&str]); 10] = [
+const KINDS: [(&str, &[&str]); 11] = [
     ("file", &["matches", "same_as"]),
     ("address", &[]),
     ("listening", &[]),
     ("tcp", &["timeout"]),
     ("http", &["ca", "timeout"]),
     ("unit", &["state"]),
+    ("image", &[]),
     ("query", &["port"]),
     ("not", &[]),
     ("all", &[]),
@@ -45,6 +46,7 @@ pub(super) fn condition(value: &Value) -> Result<Condition, String> {
         "tcp" => Condition::Tcp { server: subject()?, seconds: or("timeout", "3")? },
         "http" => Condition::Http { url: subject()?, ca: text(table, "ca")?, seconds: or("timeout", "3")? },
         "unit" => Condition::Unit { name: subject()?, state: or("state", "active")? },
+        "image" => Condition::Image(subject()?),
         "query" => Condition::Query(SqlQuery::new(&or("port", "5432")?, &subject()?)),
         "not" => Condition::Not(Box::new(condition(&table[kind])?)),
         "all" => Condition::All(parts(table, kind)?),
@@ -90,6 +92,10 @@ fn text(table: &Table, key: &str) -> Result<Option<String>, String> {
             "HOST:PORT",
         ),
         "http" => (is_web_url() && !text.contains(char::is_whitespace), "an http:// or https:// URL"),
+        "image" => (
+            !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-/:@".contains(c)),
+            "an image",
+        ),
         "timeout" => (text.parse::<u16>().is_ok_and(|seconds| seconds > 0), "a number of seconds"),
         "state" => (matches!(&*text, "active" | "enabled" | "failed"), "active, enabled or failed"),
         _ => (value.is_string() && !text.trim().is_empty(), "a string that is not empty"),

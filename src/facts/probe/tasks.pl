@@ -83,3 +83,15 @@ sub change_times {
     print sort { $a <=> $b or $a cmp $b } map { ($before{"@$_"} // $_->[0]) . " $_->[1]\n" } @times;
     return 0;
 }
+
+# Prints the body of a response from an HTTP server on a Unix socket (AF_UNIX and SOCK_STREAM are 1). With HTTP/1.0, the
+# body is not chunked.
+sub print_response {
+    my ($path, $target) = @_;
+    socket(my $server, 1, 1, 0) or return 7;
+    connect $server, pack 'S Z108', 1, $path or return 7;
+    syswrite $server, "GET $target HTTP/1.0\r\n\r\n";
+    my ($head, $body) = split /\r\n\r\n/, join('', <$server>), 2;
+    print $body;
+    return $head =~ m{^HTTP/\S+ 200} ? 0 : 22;
+}

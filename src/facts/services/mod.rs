@@ -8,6 +8,7 @@ pub(crate) mod rest;
 pub mod probes;
 pub mod sql;
 pub mod view;
+pub mod docker;
 pub mod etcd;
 pub mod k3s;
 pub mod patroni;

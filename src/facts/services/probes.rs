@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::base::shared::Shared;
 use crate::facts::group_member::{GroupMember, MemberFact};
 use crate::facts::reading::{Fact, unanswered_fact};
+use crate::facts::services::docker::{self, DockerImage};
 use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::k3s::kubernetes::KubernetesFact;
 use crate::facts::services::k3s::{self, K3sEndpoint, kubernetes};
@@ -25,6 +26,8 @@ pub struct ServiceNeeds {
     /// soon.
     pub patroni_no_wait: bool,
     pub k3s: Option<K3sEndpoint>,
+    /// Whether to list Docker's images.
+    pub images: bool,
     /// The queries for each local PostgreSQL server, by port.
     pub postgres: BTreeMap<String, PostgresNeeds>,
     /// The queries that share the sessions of those servers.
@@ -91,6 +94,13 @@ impl ServiceNeeds {
             sections.push(patroni::probe_task(endpoint, self.patroni_no_wait).into_section("patroni"));
         }
         sections.extend(self.k3s.as_ref().map(|endpoint| k3s::probe_task(endpoint).into_section("k3s")));
+        if self.images {
+            sections.push(ProbeSection {
+                name: "images".to_owned(),
+                seconds: SECTION_SECONDS,
+                task: docker::probe_task(),
+            });
+        }
         for (port, needs) in &self.postgres {
             let queries: String = self.sql_on(port).iter().map(SqlQuery::script).collect();
             let task = postgres::probe_task(needs, &queries);
@@ -123,15 +133,10 @@ impl ServiceNeeds {
         let (mut servers, mut sql) = (BTreeMap::new(), BTreeMap::new());
         for (port, needs) in &self.postgres {
             let session = section(&format!("postgres:{port}"));
-            let facts = postgres::parse_facts(
-                needs,
-                session.map(|(body, status)| (sql::catalog_output(body), status)),
-            );
-            sql.extend(sql::parse_results(
-                &self.sql_on(port),
-                session,
-                facts.server_role.present().is_some(),
-            ));
+            let catalog = session.map(|(body, status)| (sql::catalog_output(body), status));
+            let facts = postgres::parse_facts(needs, catalog);
+            let has_answered = facts.server_role.present().is_some();
+            sql.extend(sql::parse_results(&self.sql_on(port), session, has_answered));
             servers.insert(port.clone(), facts);
         }
         let declared = |member: &Shared<GroupMember>| {
@@ -145,6 +150,7 @@ impl ServiceNeeds {
             k3s: self.k3s.as_ref().map(|_| k3s()),
             k3s_ca_hash: body("k3s").and_then(k3s::parse_ca_hash),
             kubernetes: api_endpoint.and_then(|_| body("k3s")).map(kubernetes::parse_fact),
+            images: body("images").map(docker::parse_images),
             postgres: servers,
             sql,
             declared: self.declared.values().map(declared).collect(),
@@ -163,6 +169,7 @@ pub struct ServiceFacts {
     pub k3s_ca_hash: Option<String>,
     /// The cluster state from the Kubernetes API, if it was queried.
     pub kubernetes: Option<KubernetesFact>,
+    pub images: Option<Vec<DockerImage>>,
     /// The contents of each PostgreSQL server, by port.
     pub postgres: BTreeMap<String, PostgresFacts>,
     pub sql: BTreeMap<SqlQuery, SqlResult>,
@@ -173,10 +180,15 @@ pub struct ServiceFacts {
 }
 
 impl ServiceFacts {
-    /// Returns the values that a file can name in `observed`. A server without data may still have the token of an earlier cluster.
-    pub(crate) fn observed(&self) -> Option<(String, Vec<String>)> {
-        self.k3s.as_ref()?.present().filter(|server| server.has_data)?;
-        Some(("k3s_ca".to_owned(), vec![self.k3s_ca_hash.clone()?]))
+    /// Returns the entries of this host in the lists that a step can name in `observed`.
+    pub(crate) fn observed(&self, host: &str) -> impl Iterator<Item = (String, String)> {
+        // A server without data may still have the token of an earlier cluster.
+        let has_data = self.k3s.as_ref().and_then(Fact::present).is_some_and(|server| server.has_data);
+        let ca_hash = self.k3s_ca_hash.clone().filter(|_| has_data).map(|hash| ("k3s_ca".to_owned(), hash));
+        let digests = self.images.iter().flatten().flat_map(DockerImage::tagged_digests);
+        digests
+            .map(move |(image, digest)| (format!("image_digests.{image}"), format!("{host} {digest}")))
+            .chain(ca_hash)
     }
 
     /// Returns the facts of a PostgreSQL server, if it was queried.
@@ -214,6 +226,7 @@ impl ServiceFacts {
         if newer.k3s.is_some() {
             (self.k3s, self.k3s_ca_hash) = (newer.k3s, newer.k3s_ca_hash);
         }
+        self.images = newer.images.or(self.images.take());
         self.kubernetes = newer.kubernetes.or(self.kubernetes.take());
         for (port, newer) in newer.postgres {
             match self.postgres.get_mut(&port) {

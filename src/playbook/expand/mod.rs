@@ -187,16 +187,26 @@ impl Resource {
         facts: &Facts,
         view: &View,
     ) -> Result<Kind, ResolveError> {
-        let find = |name: &str| {
-            let values = view.observed.get(name).filter(|values| !values.is_empty());
-            values.map(Vec::as_slice).ok_or_else(|| ResolveError::NotObserved(name.to_owned()))
-        };
-        let observed = self.observed_name().map(find).transpose()?;
+        let name = self.observed_name();
+        let observed = name.map(|name| view.observed.get(name).map_or_default(Vec::as_slice));
+        // A command can do without the list, because its input is not compared.
+        if let (Some(name), Some([]), Kind::File(_)) = (name, observed, &self.kind) {
+            return Err(ResolveError::NotObserved(name.to_owned()));
+        }
         ResourceResolver { resource: self, renderer, secrets, facts, now: view.now, observed }.resolve()
     }
 
+    /// Returns whether the resource comes from this step, as `--target PLAYBOOK/STEP` selects it.
+    pub fn is_step(&self, playbook: &str, step: &str) -> bool {
+        self.playbook == playbook && self.step == step
+    }
+
     fn observed_name(&self) -> Option<&str> {
-        if let Kind::File(file) = &self.kind { file.observed.as_deref() } else { None }
+        match &self.kind {
+            Kind::File(file) => file.observed.as_deref(),
+            Kind::Command(command) => command.observed.as_deref(),
+            _ => None,
+        }
     }
 
     /// Renders the template `name` with this resource's variables.

@@ -56,6 +56,9 @@ pub(super) fn register(env: &mut Environment<'static>, secrets: Option<&Arc<Secr
     env.add_filter("tojson", |value: &Value, indent: Option<Value>, options: Kwargs| {
         minijinja::filters::tojson(value, indent, options).map(|json| json_for_yaml(&json.to_string()))
     });
+    env.add_filter("listed_image", |image: &str| {
+        crate::facts::services::docker::short_name(image).to_owned()
+    });
     env.add_filter("slug", |value: String| slug(&value));
     env.add_filter("sql_identifier", |value: String| crate::base::sql::identifier(&value));
     env.add_filter("sha256", |value: String| sha256(&value));

@@ -39,6 +39,9 @@ pub struct Command {
     /// The template that renders the command's standard input, which may contain secrets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stdin_template: Option<String>,
+    /// The name of a list from other nodes, which that template reads as `observed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed: Option<String>,
     #[serde(skip)]
     pub stdin: Option<Secret>,
     /// The data that is lost if the command runs. Such a command requires `--allow-destroy`.

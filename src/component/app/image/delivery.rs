@@ -53,7 +53,7 @@ impl Delivery for ImageDelivery {
         links: Links,
         sink: &'a dyn EventSink,
     ) -> BoxFuture<'a, Result<(), String>> {
-        let is_load = resource.playbook == "app-docker" && resource.step == "built-image";
+        let is_load = resource.is_step("app-docker", "built-image");
         let build = self.builds.iter().find(|build| is_load && resource.item.as_deref() == Some(&build.app));
         Box::pin(async move {
             match build {

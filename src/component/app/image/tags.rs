@@ -1,4 +1,4 @@
-//! Finds tags that have moved in their registry, and keeps the nodes on the build that they already run.
+//! Finds tags that have moved in their registry, or that name different builds on the nodes.
 //!
 //! A moved tag is never released by itself. `hacluster app deploy` writes its new digest into the inventory.
 
@@ -13,13 +13,11 @@ use crate::facts::{Facts, Needs};
 use crate::inventory::Host;
 use crate::inventory::product::app::DockerApp;
 use crate::plan::ObservedState;
-use crate::playbook::resource::Kind;
 use crate::project::cluster::Cluster;
 use crate::secrets::secret::Secret;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
 
-const LIST_IMAGES: &str = "docker image ls --digests --format '{{.Repository}}:{{.Tag}} {{.Digest}} {{.ID}}'";
 const DIGEST_PREFIX: &str = "sha256:";
 const SHORT_DIGEST_LENGTH: usize = 19;
 
@@ -34,17 +32,14 @@ pub(crate) struct TagState {
 
 impl TagState {
     pub(crate) fn read(app: &DockerApp<'_>, hosts: &[Host], facts: &BTreeMap<String, Facts>) -> Self {
-        let (mut state, image) = (Self::default(), short_name(tagged(app.table.text("image"))));
+        let (mut state, image) = (Self::default(), tagged(app.table.text("image")));
         for host in hosts.iter().filter(|host| app.runs_on(host)) {
             let Some(facts) = facts.get(&host.name) else { continue };
-            let list = facts.query_outputs.get(LIST_IMAGES).and_then(|list| list.present());
-            for line in list.into_iter().flat_map(|list| list.lines()) {
-                let [name, digest, id] = line.split(' ').collect::<Vec<_>>()[..] else { continue };
-                if name != image {
-                    continue;
-                }
-                state.digests.extend(is_digest(digest).then(|| (digest.to_owned(), host.name.clone())));
-                let key = (facts.identity.arch.clone(), id.to_owned());
+            for build in facts.services.images.iter().flatten().filter(|build| build.has_tag(image)) {
+                state
+                    .digests
+                    .extend(build.digests(image).map(|digest| (digest.to_owned(), host.name.clone())));
+                let key = (facts.identity.arch.clone(), build.id.clone());
                 state.builds.entry(key).or_default().insert(host.name.clone());
             }
         }
@@ -66,12 +61,6 @@ pub(crate) fn tagged(image: &str) -> &str {
     image.split('@').next().unwrap_or(image)
 }
 
-/// Returns the name under which Docker lists an image.
-fn short_name(image: &str) -> &str {
-    let image = image.strip_prefix("docker.io/").unwrap_or(image);
-    image.strip_prefix("library/").filter(|name| !name.contains('/')).unwrap_or(image)
-}
-
 fn is_digest(text: &str) -> bool {
     text.strip_prefix(DIGEST_PREFIX)
         .is_some_and(|hex| hex.len() == 64 && hex.bytes().all(|c| c.is_ascii_hexdigit()))
@@ -80,7 +69,7 @@ fn is_digest(text: &str) -> bool {
 pub(crate) fn add_needs(cluster: &Cluster, needs: &mut BTreeMap<String, Needs>) {
     let apps = DockerApp::standalone(&cluster.inventory);
     for host in cluster.hosts.iter().filter(|host| apps.iter().any(|app| app.runs_on(host))) {
-        needs.entry(host.name.clone()).or_default().queries.insert(LIST_IMAGES.to_owned());
+        needs.entry(host.name.clone()).or_default().services.images = true;
     }
 }
 
@@ -107,9 +96,9 @@ pub(crate) async fn resolve(
     if is_digest(output) { Ok(output.to_owned()) } else { Err(output.to_owned()) }
 }
 
-/// Makes the nodes that lack an image pull the build that the others have, and returns the plan's warnings.
-pub(crate) async fn examine(
-    workspace: &mut Workspace,
+/// Returns the plan's warnings about tags.
+pub(crate) async fn warnings(
+    workspace: &Workspace,
     observed: &ObservedState,
     probers: &BTreeMap<String, Prober>,
 ) -> Vec<String> {
@@ -119,20 +108,7 @@ pub(crate) async fn examine(
     let states: Vec<TagState> =
         apps.iter().map(|app| TagState::read(app, &workspace.hosts, &observed.facts)).collect();
     let checks = apps.iter().zip(&states).map(|(app, state)| warning(workspace, app, state, probers));
-    let warnings = futures_util::future::join_all(checks).await.into_iter().flatten().collect();
-    let peer_digest = |(app, state): (&DockerApp<'_>, &TagState)| {
-        let image = Some(app.table.text("image")).filter(|image| !image.contains('@'))?;
-        Some((format!("pull {image} for "), state.digests.first()?.0.clone()))
-    };
-    let digests: Vec<(String, String)> = apps.iter().zip(&states).filter_map(peer_digest).collect();
-    for resource in workspace.resources.iter_mut().filter(|resource| resource.playbook == "app-docker") {
-        if let Kind::Command(command) = &mut resource.kind
-            && let Some((_, digest)) = digests.iter().find(|(name, _)| command.name.starts_with(name))
-        {
-            command.run.insert_str(0, &format!("export PEER_DIGEST={digest}\n"));
-        }
-    }
-    warnings
+    futures_util::future::join_all(checks).await.into_iter().flatten().collect()
 }
 
 async fn warning(

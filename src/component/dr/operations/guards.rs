@@ -1,19 +1,34 @@
 //! Checks that keep `apply` and other commands from harming a region.
 
+use futures_util::future::LocalBoxFuture;
+
 use super::region::{Region, open_all, states};
 use crate::base::printed_command::HACLUSTER;
 use crate::component::dr::facts::{Role, is_standby_region};
 use crate::component::dr::operations::decision::check_bootstrap;
+use crate::component::plan_checks::PlanChecks;
 use crate::inventory::Inventory;
 use crate::inventory::product::dr::{is_initial_primary, other_regions, region_slot};
 use crate::plan::ObservedState;
 use crate::report::error::{Failure, Reason};
 use crate::workspace::Workspace;
 
+pub(crate) struct RegionChecks;
+
+impl PlanChecks for RegionChecks {
+    fn check_nodes<'a>(
+        &self,
+        workspace: &'a Workspace,
+        observed: &'a ObservedState,
+    ) -> LocalBoxFuture<'a, Result<(), Failure>> {
+        Box::pin(check_plan(workspace, observed))
+    }
+}
+
 /// Fails if applying the inventory would cut a standby region off or create a second database.
 ///
 /// The other regions are contacted only until this region is set up, so that their loss does not block it.
-pub(crate) async fn check_plan(workspace: &Workspace, observed: &ObservedState) -> Result<(), Failure> {
+async fn check_plan(workspace: &Workspace, observed: &ObservedState) -> Result<(), Failure> {
     let (inventory, config) = (&workspace.inventory, observed.view.services.patroni.config.as_ref());
     if workspace.is_destroying {
         return Ok(());

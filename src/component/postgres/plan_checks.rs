@@ -1,59 +1,80 @@
-//! Checks the inventory's requirements against the hosts' facts: watchdog devices, network
-//! interfaces and the PostgreSQL major version.
+//! The checks of PostgreSQL in a plan: what the nodes must provide, and the changes that would lose or strand its data.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::future::ready;
 
+use futures_util::FutureExt as _;
+use futures_util::future::LocalBoxFuture;
+
+use super::extension::UPGRADE_STATE;
+use super::operations::unlogged_tables;
+use super::server_certificate::{self, ServerCertificate};
+use super::systems::SystemCompatibility;
 use crate::base::printed_command::HACLUSTER;
-use crate::base::problem::Problem;
-use crate::component::postgres::extension::UPGRADE_STATE;
-use crate::component::postgres::server_certificate::{self, ServerCertificate};
-use crate::connection::ssh_host;
+use crate::base::problem::{Problem, Problems};
+use crate::component::plan_checks::{Findings, PlanChecks, ProposedChanges};
 use crate::facts::Needs;
 use crate::facts::services::patroni::PatroniFact;
-use crate::inventory::Host;
 use crate::inventory::Inventory;
-use crate::inventory::product::overlay::{JOINED_MARKER, Overlay};
 use crate::inventory::product::postgres::Watchdog;
 use crate::plan::ledger::Ledger;
-use crate::plan::{Assessment, ObservedState};
+use crate::plan::{Assessment, ObservedState, disruption};
+use crate::playbook::group::GroupId;
 use crate::playbook::resource::{Change, Kind};
 use crate::project::cluster::Cluster;
+use crate::report::error::Failure;
 use crate::report::problems::format_location;
 use crate::workspace::Workspace;
 
-/// Returns the requirements that no `apply` could satisfy.
-pub(crate) fn unmet_requirements(workspace: &Workspace, observed: &ObservedState) -> Vec<Problem> {
-    missing_watchdogs(workspace, observed)
-        .into_iter()
-        .chain(ssh_host::missing_addresses(workspace, &observed.facts))
-        .collect()
-}
+pub(crate) struct PostgresChecks;
 
-/// Adds the facts that [`unusable_certificates`] and [`removed_upgrade_copy`] read.
-pub(crate) fn add_needs(hosts: &[Host], needs: &mut BTreeMap<String, Needs>) {
-    for host in hosts {
-        if let Some(needs) = needs.get_mut(&host.name) {
-            server_certificate::add_needs(host, needs);
-            if host.has("patroni") {
-                needs.paths.insert(UPGRADE_STATE.to_owned());
+impl PlanChecks for PostgresChecks {
+    fn add_needs(&self, workspace: &Workspace, needs: &mut BTreeMap<String, Needs>) {
+        for host in &workspace.hosts {
+            if let Some(needs) = needs.get_mut(&host.name) {
+                server_certificate::add_needs(host, needs);
+                if host.has("patroni") {
+                    needs.paths.insert(UPGRADE_STATE.to_owned());
+                }
             }
         }
     }
-}
 
-/// Returns the problems with the certificates that the user supplies as secrets.
-pub(crate) fn unusable_certificates(workspace: &Workspace, observed: &ObservedState) -> Vec<Problem> {
-    let secrets = workspace.secrets.iter().filter(|_| workspace.inventory.postgres.enabled.on());
-    secrets
-        .filter_map(|secrets| {
-            ServerCertificate::new(&workspace.inventory, secrets).problem(&observed.facts, observed.view.now)
+    fn check_nodes<'a>(
+        &self,
+        workspace: &'a Workspace,
+        observed: &'a ObservedState,
+    ) -> LocalBoxFuture<'a, Result<(), Failure>> {
+        let mut problems = SystemCompatibility::new(workspace, observed).errors();
+        problems.extend(missing_watchdogs(workspace, observed));
+        ready(Problems::check(problems).map(drop).map_err(Failure::from)).boxed_local()
+    }
+
+    fn check_secrets(&self, workspace: &Workspace, observed: &ObservedState) -> Vec<Problem> {
+        let secrets = workspace.secrets.iter().filter(|_| workspace.inventory.postgres.enabled.on());
+        let certificates = secrets.map(|secrets| ServerCertificate::new(&workspace.inventory, secrets));
+        certificates
+            .filter_map(|certificate| certificate.problem(&observed.facts, observed.view.now))
+            .collect()
+    }
+
+    fn review<'a>(&self, proposed: ProposedChanges<'a>) -> LocalBoxFuture<'a, Findings> {
+        let ProposedChanges { workspace, observed, probers, changes } = proposed;
+        Box::pin(async move {
+            let mut refusals = Vec::from_iter(lost_timescaledb_extension(&workspace.inventory, observed));
+            refusals.extend(major_version_mismatch(workspace, observed, changes.iter().copied()));
+            refusals.extend(removed_upgrade_copy(workspace, observed, changes.iter().copied()));
+            if disruption::moves_leader(GroupId::PATRONI, &workspace.resources, changes, &observed.view) {
+                refusals.extend(unlogged_tables::check_move(workspace, &observed.view, probers).await.err());
+            }
+            Findings { refusals, ..Findings::default() }
         })
-        .collect()
+    }
 }
 
 /// Returns a refusal if Patroni has selected changes and the data belongs to another PostgreSQL
 /// major version. `apply` would start a server that cannot read the data.
-pub(crate) fn major_version_mismatch<'a>(
+fn major_version_mismatch<'a>(
     workspace: &Workspace,
     observed: &ObservedState,
     mut chosen: impl Iterator<Item = &'a Assessment>,
@@ -87,7 +108,7 @@ pub(crate) fn major_version_mismatch<'a>(
 
 /// Returns a refusal if the selected changes delete the data of a version that an online upgrade still replicates to.
 /// Its server would keep running, and its slots would keep WAL on the primary.
-pub(crate) fn removed_upgrade_copy<'a>(
+fn removed_upgrade_copy<'a>(
     workspace: &Workspace,
     observed: &ObservedState,
     mut chosen: impl Iterator<Item = &'a Assessment>,
@@ -114,7 +135,7 @@ pub(crate) fn removed_upgrade_copy<'a>(
 ///
 /// In the first release, `[timescaledb]` could install the extension in the cluster. That table now describes
 /// a separate server.
-pub(crate) fn lost_timescaledb_extension(inventory: &Inventory, observed: &ObservedState) -> Option<String> {
+fn lost_timescaledb_extension(inventory: &Inventory, observed: &ObservedState) -> Option<String> {
     let had_extension = |(_, ledger): (&str, Ledger)| {
         let has = |key: &str, value: &str| ledger.inventory.get(key).is_some_and(|stored| stored == value);
         has("timescaledb.enabled", "true") && has("timescaledb.mode", "\"cluster\"")
@@ -129,55 +150,6 @@ pub(crate) fn lost_timescaledb_extension(inventory: &Inventory, observed: &Obser
          replace the table with `timescaledb = true` in [postgres]"
             .to_owned()
     })
-}
-
-/// Returns a refusal if the selected changes would create an overlay network without some of its nodes.
-pub(crate) fn incomplete_overlay<'a>(
-    cluster: &Cluster,
-    observed: &ObservedState,
-    mut chosen: impl Iterator<Item = &'a Assessment>,
-) -> Option<String> {
-    let overlay = Overlay::of(&cluster.inventory)?;
-    let nodes = || cluster.hosts.iter().filter(|host| host.has(overlay.name)).map(|host| host.name.as_str());
-    let missing: Vec<&str> = nodes().filter(|name| observed.unreachable.contains_key(*name)).collect();
-    let is_new = nodes()
-        .filter_map(|name| observed.facts.get(name))
-        .all(|facts| facts.paths.get(JOINED_MARKER).is_some_and(|marker| marker.present().is_none()));
-    let changes_nodes = chosen.any(|change| nodes().any(|name| change.host == name));
-    (is_new && changes_nodes && !missing.is_empty()).then(|| {
-        format!("a new overlay network requires all nodes, but SSH fails for {}", missing.join(", "))
-    })
-}
-
-/// Returns a message for each host that has selected changes and lacks its configured network
-/// interface.
-pub(crate) fn missing_interfaces<'a>(
-    cluster: &Cluster,
-    observed: &ObservedState,
-    chosen: impl Iterator<Item = &'a Assessment>,
-) -> Vec<String> {
-    let changed_hosts: BTreeSet<&str> = chosen.map(|one| one.host.as_str()).collect();
-    let describe_missing = |host: &Host| {
-        let configured = host.interface.as_deref().filter(|_| Overlay::of(&cluster.inventory).is_none())?;
-        let identity = &observed.facts.get(&host.name)?.identity;
-        if identity.interfaces.is_empty() || identity.interfaces.iter().any(|one| one.name == configured) {
-            return None;
-        }
-        let fix = identity.interface_of(&host.address.to_string()).map_or_else(
-            || "remove the `interface` setting".to_owned(),
-            |own| format!("{} is on {own}, so set interface = \"{own}\" or remove the setting", host.address),
-        );
-        let keys = [format!("{}.interface", host.path), "network.interface".to_owned()];
-        let location = keys.iter().find_map(|path| cluster.inventory.written(path));
-        let location = location.map_or_default(|location| format!(" ({})", format_location(&location)));
-        Some(format!("{}: network interface {configured} does not exist{location}; {fix}", host.name))
-    };
-    cluster
-        .hosts
-        .iter()
-        .filter(|host| changed_hosts.contains(host.name.as_str()))
-        .filter_map(describe_missing)
-        .collect()
 }
 
 /// Reports the members that lack a required watchdog, because Patroni never promotes them.
@@ -253,26 +225,6 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_interface_is_refused_with_a_suggestion() {
-        let dir = tempfile::tempdir().unwrap();
-        let file = dir.path().join("cluster.toml");
-        let text = include_str!("../../../inventories/lab.toml");
-        std::fs::write(&file, text.replace("[network]\n", "[network]\ninterface = \"bond9\"\n")).unwrap();
-        let workspace = load_workspace(file);
-        let refused = |interface: &str| {
-            let mut facts = Facts::default();
-            let addresses = vec!["192.168.15.101".into()];
-            facts.identity.interfaces = vec![Interface { name: interface.into(), addresses }];
-            let observed = ObservedState::new([("node1".to_owned(), facts)].into(), BTreeMap::new(), 1);
-            let plan = workspace.planner().plan(&observed).unwrap();
-            let message = missing_interfaces(&workspace, &observed, plan.changes()).join("\n");
-            message.replace(&format!("{}/", dir.path().display()), "")
-        };
-        insta::assert_snapshot!(refused("bond0.15"), @r#"node1: network interface bond9 does not exist (cluster.toml:8); 192.168.15.101 is on bond0.15, so set interface = "bond0.15" or remove the setting"#);
-        assert_eq!(refused("bond9"), "");
-    }
-
-    #[test]
     fn a_missing_required_watchdog_is_an_error() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.toml");
@@ -286,7 +238,7 @@ mod tests {
         };
         let facts = [host("node1", true), host("node2", false), host("nas", false)];
         let observed = ObservedState::new(facts.into(), BTreeMap::new(), 1);
-        let problem = unmet_requirements(&workspace, &observed).pop().unwrap();
+        let problem = missing_watchdogs(&workspace, &observed).unwrap();
         let dir_prefix = format!("{}/", dir.path().display());
         let message = problem.to_string().replace(&dir_prefix, "");
         assert_eq!(
@@ -295,6 +247,6 @@ mod tests {
              node2, nas; Patroni never promotes a node without it"
         );
         let all = ObservedState::new([host("node1", true)].into(), BTreeMap::new(), 1);
-        assert_eq!(unmet_requirements(&workspace, &all), []);
+        assert_eq!(missing_watchdogs(&workspace, &all), None);
     }
 }
