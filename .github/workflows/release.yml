@@ -27,7 +27,7 @@ jobs:
           .ci/release
           mv target/dist/hacluster.cdx.json "target/dist/hacluster-linux-$(uname -m).cdx.json"
       - if: runner.os == 'macOS'
-        run: cargo build --profile published --locked && .ci/package target/published/hacluster target/dist
+        run: cargo build --release --locked && .ci/package target/release/hacluster target/dist
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.runner }}
