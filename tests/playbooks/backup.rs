@@ -256,6 +256,20 @@ fn missing_wal_segments_are_reported() {
 }
 
 #[test]
+fn gaps_are_found_with_every_segment_size() {
+    for bits in 20..=30 {
+        let per_log = 1_u64 << (32 - bits);
+        let name = |number: u64| format!("00000001{:08X}{:08X}", number / per_log, number % per_log);
+        let [first, last, next] = [per_log - 2, per_log - 1, per_log].map(name);
+        let start = format!(r#""lsn":{{"start":"0/{:X}"}},"backrest""#, ((per_log - 2) << bits) + 0x28);
+        let info = INFO.replace("0000000100000000000000FE", &first).replace("\"backrest\"", &start);
+        let message = |archive: &[&str]| run_script("backup", "verify", archive, &[("info", &info)]).1;
+        assert_eq!(message(&[&first, &last, &next]), "cold:\n", "{bits}");
+        assert_eq!(message(&[&first, &next]), format!("cold:\ncold: the archive lacks {last}\n"), "{bits}");
+    }
+}
+
+#[test]
 fn old_backups_expire_only_if_a_valid_one_remains() {
     let complete = ["0000000100000000000000FE", "0000000100000000000000FF"];
     let corrupt = VALID_VERIFY_OUTPUT.replace("status: valid", "status: invalid");
