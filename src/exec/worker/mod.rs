@@ -49,6 +49,7 @@ use super::upload::upload_file;
 use crate::facts::{Needs, View};
 use crate::plan::ledger::{AppliedCommit, StoreRecord};
 use crate::plan::{Assessment, ObservedState, Planner, Selection};
+use crate::playbook::expand::Resource;
 use crate::playbook::group::GroupId;
 use crate::playbook::resource::{Change, FieldChange, is_sensitive_field};
 use crate::secrets::Secrets;
@@ -465,7 +466,8 @@ impl Worker<'_> {
         since: Instant,
     ) -> Result<(), String> {
         let mut resources = indices.iter().map(|index| &self.planner.resources[*index]);
-        let needs_groups = resources.any(|r| r.group.is_some() && (r.rolling || r.once.is_some()));
+        let reads_members = |r: &Resource| r.rolling || r.once.is_some() || r.observed_name().is_some();
+        let needs_groups = resources.any(|r| r.group.is_some() && reads_members(r));
         let needs = BTreeMap::from([(host.to_owned(), self.probe_needs(indices))]);
         let mut gathered = probe_all(&self.connections.probers(), &needs, &()).await;
         if gathered.failed.contains_key(host) && self.connections.reopen(host).await.is_some() {

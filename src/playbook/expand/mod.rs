@@ -201,7 +201,8 @@ impl Resource {
         self.playbook == playbook && self.step == step
     }
 
-    fn observed_name(&self) -> Option<&str> {
+    /// Returns the name of the value that the resource needs from the probes of other hosts.
+    pub(crate) fn observed_name(&self) -> Option<&str> {
         match &self.kind {
             Kind::File(file) => file.observed.as_deref(),
             Kind::Command(command) => command.observed.as_deref(),
