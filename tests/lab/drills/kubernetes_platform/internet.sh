@@ -3,6 +3,7 @@
 PLATFORM=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 # shellcheck source=../../lib/kubernetes.sh
 . "$PLATFORM/../../lib/kubernetes.sh"
+# shellcheck disable=SC2034 # the scenarios use NODES
 NODES=(node1 node2 node3) NAME=app.example.org VIP=192.168.15.100
 server=node1
 

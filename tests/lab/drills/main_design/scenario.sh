@@ -132,6 +132,7 @@ install_cluster() {
     eventually prints 0 'visit ' page /count.cgi
     prints 0 'forwarded host: none.' page_through_tunnel /headers.cgi -H 'X-Forwarded-Host: forged.example'
     # The application reaches the database through the pool.
+    # shellcheck disable=SC2016 # the container's shell expands the variable
     prints 0 ':6432/' hacluster exec --app app -- sh -c 'echo "${DATABASE_URL#*@}"'
     is_converged
     is_healthy
