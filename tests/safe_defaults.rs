@@ -22,12 +22,6 @@ fn an_open_choice_stops_changes_but_not_other_commands() {
     for (tables, choice) in [
         ("[redis]\n", "persistence = \"1s\""),
         (&format!("{APP}volumes = {{ '/a' = 'a' }}\n"), "hosts = [\"node1\"]"),
-        (
-            &format!(
-                "[nomad]\nservers = ['node1']\n[s3]\nendpoint = 's3.example.org'\nbucket = 'abc'\n[data_backup]\n{APP}hosts = ['node1']\nvolumes = {{ '/a' = '/srv/a' }}\n"
-            ),
-            "volume_backup = \"live\"",
-        ),
         (two_apps, "redis_database = 2"),
         (two_apps, "isolated = true"),
         (RULE, "allow = [\"192.168.15.0/25\"]"),

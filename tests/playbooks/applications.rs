@@ -436,3 +436,13 @@ fn a_nomad_task_with_a_login_has_its_own_network() {
     assert_eq!(network("basic_auth = { ann = 'secret://postgres-wiki' }"), "hacluster-task-20080");
     assert_eq!(network(""), Json::Null);
 }
+
+#[test]
+fn the_live_backup_of_a_volume_on_nomad_is_a_choice() {
+    let runtime = format!("[s3]\nendpoint = 's3.example.org'\nbucket = 'abc'\n[data_backup]\n{NOMAD}");
+    let choices = |key: &str| {
+        let app = format!("hosts = ['node1']\nvolumes = {{ '/a' = '/srv/a' }}\n{key}");
+        cluster(&runtime, &app).inventory.open_choices().len()
+    };
+    assert_eq!([choices(""), choices("volume_backup = 'live'")], [1, 0]);
+}
