@@ -76,11 +76,11 @@ fn check_slot_failover(stage: &mut Stage) -> Result<String> {
 
 /// Checks that a slot that its consumer has created outlasts several loops of Patroni.
 fn check_undeclared_slot(stage: &mut Stage) -> Result {
-    query_primary(stage, "select pg_create_logical_replication_slot('own', 'pgoutput')")?;
+    query_primary(stage, "select pg_create_logical_replication_slot($$own$$, $$pgoutput$$)")?;
     std::thread::sleep(seconds(12));
     let status = stage.hacluster(&["status"])?.stdout;
     ensure!(status.contains("own on node"), "{status}");
-    query_primary(stage, "select pg_drop_replication_slot('own')").map(drop)
+    query_primary(stage, "select pg_drop_replication_slot($$own$$)").map(drop)
 }
 
 /// Waits until every member has the slot. Patroni copies it to the replicas a few seconds after the
