@@ -40,7 +40,7 @@ def can_run_pods():
 
 def registry_credentials() -> str:
     """Translates the logins in registries.yaml to containerd's configuration, as K3s does when it starts."""
-    path = Path(settings.FOLDER, "registries.yaml")
+    path = Path(settings.DIRECTORY, "registries.yaml")
     registries = yaml.safe_load(path.read_text())["configs"] if path.exists() else {}
     return "".join(
         f"registry.configs.{json.dumps(host)}.auth.{key} = {json.dumps(registry['auth'][key])}\n"

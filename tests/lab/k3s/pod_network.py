@@ -20,11 +20,14 @@ def configure(config, nodes):
 
 @functools.cache
 def add_route(subnet, gateway):
-    subprocess.run(["ip", "route", "replace", subnet, "via", gateway], check=True)
+    subprocess.run(["ip", "route", "replace", subnet, "via", gateway, "proto", "static"], check=True)
 
 
 @functools.cache
 def configure_bridge(subnet, cluster_cidr):
+    # After a restore, this subnet may have been another node's. Flannel's routes disappear with
+    # flannel.1, whereas a direct route would stay and take precedence over the bridge.
+    subprocess.run(["ip", "route", "flush", subnet, "proto", "static"], check=True)
     for setting in ("ipv4/ip_forward", "bridge/bridge-nf-call-iptables"):
         Path("/proc/sys/net", setting).write_text("1")
     rule = ["POSTROUTING", "-s", subnet, "!", "-d", cluster_cidr, "-m", "comment", "--comment", "flanneld masq"]

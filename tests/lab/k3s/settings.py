@@ -7,12 +7,12 @@ from pathlib import Path
 
 import yaml
 
-FOLDER = "/etc/rancher/k3s"
+DIRECTORY = "/etc/rancher/k3s"
 
 
 def read():
     found = {}
-    for path in [f"{FOLDER}/config.yaml", *sorted(glob.glob(f"{FOLDER}/config.yaml.d/*.yaml"))]:
+    for path in [f"{DIRECTORY}/config.yaml", *sorted(glob.glob(f"{DIRECTORY}/config.yaml.d/*.yaml"))]:
         with open(path, encoding="utf-8") as file:
             found |= yaml.safe_load(file) or {}
     return found

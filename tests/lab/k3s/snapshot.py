@@ -8,18 +8,18 @@ import etcd
 import settings
 from bootstrap import fatal
 
-FOLDER = f"{etcd.DATA}/db/snapshots"
+DIRECTORY = f"{etcd.DATA}/db/snapshots"
 
 
 def save(name):
-    os.makedirs(FOLDER, exist_ok=True)
+    os.makedirs(DIRECTORY, exist_ok=True)
     name = f"{name}-{socket.gethostname()}-{int(time.time())}"
-    etcd.etcdctl("https://127.0.0.1:2379", "snapshot", "save", f"{FOLDER}/{name}")
+    etcd.etcdctl("https://127.0.0.1:2379", "snapshot", "save", f"{DIRECTORY}/{name}")
     print(f"Snapshot {name} saved.")
 
 
 def delete(name):
-    os.remove(f"{FOLDER}/{name}")
+    os.remove(f"{DIRECTORY}/{name}")
     print(f"Snapshot {name} deleted.")
 
 
