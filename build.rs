@@ -15,6 +15,7 @@ fn main() {
     }
     println!("cargo:rerun-if-changed=playbooks");
     println!("cargo:rerun-if-changed=templates");
+    println!("cargo:rerun-if-changed=node");
     // Setting the variable names the commit of a source archive, and saves a rebuild after each commit.
     println!("cargo:rerun-if-env-changed=BUILD_COMMIT");
     let commit = std::env::var("BUILD_COMMIT").ok().or_else(commit);

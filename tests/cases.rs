@@ -64,7 +64,10 @@ struct Case {
 impl Case {
     /// Parses the input of the case, which is everything before `[expect]`.
     fn parse_input<T: serde::de::DeserializeOwned>(&self) -> T {
-        toml::from_str(self.split_at_expect().0).unwrap_or_else(|e| panic!("{}: {e}", self.path.display()))
+        toml::from_str(
+            &self.split_at_expect().0.replace("PACKAGE_HASH", &hacluster::base::node_package::HASH),
+        )
+        .unwrap_or_else(|e| panic!("{}: {e}", self.path.display()))
     }
 
     fn split_at_expect(&self) -> (&str, &str) {

@@ -20,6 +20,7 @@ INTEGRATION_TESTS = {
     r"^(src|templates|playbooks)/": "architecture::",
     r"^(playbooks|templates)/": "playbooks::comments:: playbooks::declarations:: playbooks::restart_policy:: "
     "playbooks::shell:: playbooks::systems:: the_alert_reference offline::",
+    r"^node/": "playbooks::programs::",
     r"^inventories/": "offline:: inventory::layout:: readme:: vagrant::",
     r"^src/inventory/|^tests/cases/(inventory|foreign|values)": "inventory::every inventory::hints:: "
     "inventory::values:: inventory::foreign:: inventory::proposals:: validate:: aliases::",
@@ -63,6 +64,11 @@ def playbooks_of(path):
         case ["templates", directory, *rest]:
             name = "/".join([directory, *rest])
             return {directory} | {file.stem for file in ROOT.glob("playbooks/*.toml") if name in file.read_text()}
+        case ["node", _, directory, _]:
+            texts = {file.stem: file.read_text() for file in ROOT.glob("playbooks/*.toml")}
+            return set(COMPONENT_PLAYBOOKS.get(directory, [])) | {
+                name for name, text in texts.items() if f'program = "{directory}.' in text
+            }
         case ["src", "component", directory, _, *_]:
             return set(COMPONENT_PLAYBOOKS.get(directory, [directory]))
     return set()

@@ -61,7 +61,7 @@ fn component_graph_renders_in_every_format() {
     let mermaid = render("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 nodes, "), "{mermaid}");
     let svg = render("svg");
-    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (16, 22), "{svg}");
+    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (17, 22), "{svg}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 # Python files that predate these checks and are not linted.
-UNLINTED_PYTHON='^(src/component/patroni/operations/(adopt|found|running|witness)|tests/bench/work/many|tests/lab/drills/by_hand'
+UNLINTED_PYTHON='^(node/hacluster_node/patroni/(adopt|found|running|witness)|tests/bench/work/many|tests/lab/drills/by_hand'
 UNLINTED_PYTHON+='|tests/lab/(asker|busy|inserter|scan|slow|watch|zone)|tests/playbooks/(cloudflare|pihole|schemas|traefik)'
 UNLINTED_PYTHON+='|tests/lab/k3s/(__main__|authority|etcd|server|settings|snapshot))\.py$'
 

@@ -78,6 +78,26 @@ fn the_documented_patch_adds_replaces_and_disables_steps() {
 }
 
 #[test]
+fn a_copy_of_a_former_python_template_is_refused() {
+    for name in ["python/hacluster_node.py", "app/hacluster_app.py", "etcd/keeper.py.j2", "backup/tell.sh.j2"]
+    {
+        let ended = with_files(&[(&format!("templates/{name}"), "print()\n")]).run(&["validate"]);
+        assert!(
+            ended.code != 0 && ended.err.contains("HAC-E152") && ended.err.contains("delete this file"),
+            "{}",
+            ended.err
+        );
+    }
+    let playbook = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"base\"\n[[step]]\nname = \"a\"\n\
+                    file = { path = \"/opt/a\", template = \"monitoring/collectors/mine.py\" }\n";
+    let own = with_files(&[
+        ("playbooks/mine.toml", playbook),
+        ("templates/monitoring/collectors/mine.py", "print()\n"),
+    ]);
+    assert_eq!(own.run(&["validate"]).code, 0);
+}
+
+#[test]
 fn a_patch_can_use_the_former_name_of_a_step() {
     let playbook = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"base\"\n[aliases]\nsteps = { old = \"new\" }\n\
                     [[step]]\nname = \"new\"\npackage = [\"htop\"]\n";

@@ -58,7 +58,7 @@ BUILD_PACKAGES=(gcc libc6-dev)
 
 # Programs that the tests call. The lab installs its own dependencies.
 # shellcheck disable=SC2034
-TEST_PACKAGES=(curl shellcheck openssh-server openssh-client util-linux iproute2 procps git age jq python3-venv ruby systemd strace sudo haproxy spin restic python3-psutil python3-psycopg2 python3-yaml debian-archive-keyring)
+TEST_PACKAGES=(curl shellcheck openssh-server openssh-client util-linux iproute2 procps git age jq python3-venv ruby systemd strace sudo haproxy spin restic python3-psutil python3-psycopg2 python3-pytest python3-yaml debian-archive-keyring)
 
 # tool NAME VERSION: builds a program from crates.io into a cache directory once, and adds it to
 # PATH. The build is not optimised, because each tool runs for a second but compiles for minutes.
@@ -126,5 +126,5 @@ use_system_python() {
 # changes to the files that are already embedded.
 embed_new_files() {
     local binary=${CARGO_TARGET_DIR:-target}/debug/hacluster
-    [[ ! -e $binary || -z $(find playbooks templates -type d -newer "$binary") ]] || touch src/main.rs
+    [[ ! -e $binary || -z $(find node playbooks templates -type d -newer "$binary") ]] || touch src/main.rs
 }

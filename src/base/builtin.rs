@@ -1,4 +1,4 @@
-//! The built-in playbooks and templates.
+//! The built-in playbooks and templates, and the Python package for the nodes.
 //!
 //! The binary embeds them and passes them to [`register`], so that a change to one of them does not recompile this
 //! library. Tests, which register nothing, read them from the checkout.
@@ -21,10 +21,8 @@ pub type SourceFiles = BTreeMap<String, Arc<Source>>;
 static TEXTS: OnceLock<Texts> = OnceLock::new();
 
 /// Sets the built-in files. Has no effect after the first use of a file.
-pub fn register(playbooks: &Dir<'static>, templates: &Dir<'static>) {
-    TEXTS.get_or_init(|| {
-        [embedded("playbooks", playbooks), embedded("templates", templates)].concat().into_iter().collect()
-    });
+pub fn register(directories: &[(&str, &Dir<'static>)]) {
+    TEXTS.get_or_init(|| directories.iter().flat_map(|(root, dir)| embedded(root, dir)).collect());
 }
 
 pub fn playbooks() -> SourceFiles {
@@ -45,8 +43,14 @@ pub(crate) fn template(name: &str) -> &'static str {
     texts()[&format!("templates/{name}")]
 }
 
+/// Returns the text of each Python module by its path, such as `hacluster_node/common.py`.
+pub(super) fn python_files() -> BTreeMap<&'static str, &'static str> {
+    let files = texts().iter().filter_map(|(path, text)| Some((path.strip_prefix("node/")?, *text)));
+    files.filter(|(path, _)| Path::new(path).extension().is_some_and(|extension| extension == "py")).collect()
+}
+
 fn texts() -> &'static Texts {
-    TEXTS.get_or_init(|| ["playbooks", "templates"].into_iter().flat_map(from_checkout).collect())
+    TEXTS.get_or_init(|| ["playbooks", "templates", "node"].into_iter().flat_map(from_checkout).collect())
 }
 
 fn sources(root: &str) -> SourceFiles {

@@ -3,6 +3,7 @@
 pub mod gitignore;
 pub mod hint;
 pub mod login;
+pub mod node_package;
 pub mod plain_file;
 pub mod format_version;
 pub mod replace;

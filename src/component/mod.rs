@@ -20,7 +20,6 @@ pub(crate) mod encryption;
 pub mod etcd;
 pub(crate) mod geodns;
 pub(crate) mod haproxy;
-pub(crate) mod host_agent;
 pub mod metallb;
 pub mod ingress;
 pub(crate) mod inspection;

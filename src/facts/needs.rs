@@ -38,6 +38,8 @@ pub struct Needs {
     pub query_inputs: BTreeMap<String, Secret>,
     /// The tasks that replace the shell commands of some queries.
     pub query_tasks: BTreeMap<String, Task>,
+    /// The module of each launcher, by its path. The probe runs that module in place of the launcher.
+    pub launchers: BTreeMap<String, String>,
     /// The files and directories whose time of last change is needed.
     pub change_times: BTreeSet<String>,
     /// The private key files whose public key is needed.
@@ -92,15 +94,18 @@ impl Needs {
 
     /// Adds a query whose output is empty if `check` succeeds. Its key is [`Check::or_command`].
     pub(crate) fn add_query_unless(&mut self, check: &Check, command: &str) {
-        self.queries.insert(check.or_command(command));
-        self.query_tasks.insert(check.or_command(command), check.task().or(&Task::shell(command)));
+        self.add_task(check.or_command(command), check.task().or(&Task::shell(command)));
+    }
+
+    pub(crate) fn add_task(&mut self, key: String, task: Task) {
+        self.queries.insert(key.clone());
+        self.query_tasks.insert(key, task);
     }
 
     /// Adds a query that runs a Perl program in the probe's own interpreter. Its key is the program.
     pub(crate) fn add_perl_query(&mut self, program: &'static str, arguments: &[String]) {
         let words = std::iter::once(program).chain(arguments.iter().map(String::as_str));
-        self.queries.insert(program.to_owned());
-        self.query_tasks.insert(program.to_owned(), Task::call("evaluate", words));
+        self.add_task(program.to_owned(), Task::call("evaluate", words));
     }
 
     pub(super) fn check_task(&self, command: &str) -> Task {

@@ -35,6 +35,11 @@ impl Task {
         }
     }
 
+    /// Returns the programs that the tasks in a probe's text start without a shell.
+    pub(super) fn programs_in(text: &str) -> impl Iterator<Item = &str> {
+        text.split("execute('").skip(1).filter_map(|rest| rest.split('\'').next())
+    }
+
     pub(crate) fn print_line(text: &str) -> Self {
         Self(format!("(print({}, \"\\n\") ? 0 : 1)", perl_literal(text)))
     }
@@ -119,11 +124,11 @@ fn literal_words(command: &str) -> Option<Vec<String>> {
     (!needs_shell(words.first()?)).then_some(words)
 }
 
-/// Quotes `text` as a Perl string expression. Newlines are escaped because Perl drops a carriage
-/// return that precedes a literal newline.
+/// Quotes `text` as a Perl string expression. Perl drops a carriage return that precedes a literal newline, and the
+/// line `__END__` would end the probe.
 pub(super) fn perl_literal(text: &str) -> String {
-    let quoted = text.replace('\\', r"\\").replace('\'', r"\'");
-    format!("'{}'", quoted.replace('\n', r#"'."\n".'"#))
+    let quoted = text.replace('\\', r"\\").replace('\'', r"\'").replace("__END__", "__'.'END__");
+    format!("'{}'", quoted.replace('\r', r#"'."\r".'"#))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use crate::facts::reading::is_timeout;
 use crate::facts::{Fact, Facts, Health, Needs};
 use crate::plan::ObservedState;
 use crate::playbook::expand::{Resource, Store};
-use crate::playbook::resource::{ResourceKind as _, Unit};
+use crate::playbook::resource::{Kind, ResourceKind as _, Unit};
 use crate::report::faults::ServicePlacement;
 use crate::report::status::{KUBERNETES, ServiceStatus};
 use crate::workspace::Workspace;
@@ -80,6 +80,11 @@ pub(crate) fn add_status_needs(
 ) {
     units::add_needs(&workspace.resources, host, needs);
     certificates::add_needs(&workspace.resources, host, needs);
+    for resource in workspace.resources.iter().filter(|resource| resource.host() == Some(host)) {
+        if let Kind::File(file) = &resource.kind {
+            file.add_launcher(needs);
+        }
+    }
     for (resource, _, unit) in unit_resources(workspace).filter(|(_, on, _)| *on == host) {
         if let Some(check) = unit.healthy.as_ref().filter(|check| check.is_passive() || trusted(resource)) {
             needs.add_check(check);

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
 use crate::facts::{Facts, Needs};
 use crate::playbook::expand::Store;
 use crate::report::section::{LineSeverity, StatusSection};
 use crate::report::text::describe_age;
 
-pub(crate) const SCRIPT: &str = "/usr/local/sbin/hacluster-data";
+pub(crate) const PROGRAM: &str = "data_backup.main";
 
 /// The name of each scheduled task, and the subcommand of `data` that runs it now.
 const TASKS: [(&str, &str); 2] = [("backup", "backup"), ("restore test", "test")];
@@ -37,7 +38,7 @@ struct TaskReport {
 }
 
 fn report_query(store: &Store) -> String {
-    format!("{SCRIPT} report {}", store.name)
+    node_package::query(PROGRAM, ["report", &store.name])
 }
 
 fn omissions_query(store: &Store) -> Option<&String> {

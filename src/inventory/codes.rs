@@ -344,7 +344,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E150", "A patch names a playbook or step that does not exist, or changes the same step twice."),
     (
         "HAC-E152",
-        "A rendered file refers to a file that the built-in playbook installs, and your copy or patch does not.",
+        "A rendered file refers to a file that the built-in playbook installs, and your copy or patch does not. Or a template is a copy of a program of the node package.",
     ),
     (
         "HAC-W153",

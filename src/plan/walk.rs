@@ -155,7 +155,10 @@ impl PlanWalk<'_> {
                 foreign::foreign_status(&assessment, || self.observed.ledger(&assessment.host), facts);
         }
         if !assessment.change.is_none() {
-            self.pending.insert(node);
+            // Probes bring their own copy of the programs, so no fact depends on the installed one.
+            if !matches!(assessment.kind, Kind::Programs(_)) {
+                self.pending.insert(node);
+            }
             self.changed.entry(assessment.host.clone()).or_default().push(self.plan.assessments.len());
         }
         // Consecutive steps are usually on the same host, so they can share one allocation of its

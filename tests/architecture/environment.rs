@@ -24,7 +24,7 @@ fn collect_text_files(dir: &Path, into: &mut Vec<(String, String)>) {
 #[test]
 fn downloads_ignore_the_users_curl_configuration() {
     let mut all = Vec::new();
-    for dir in ["src", "templates", "playbooks"] {
+    for dir in ["src", "templates", "playbooks", "node"] {
         collect_text_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(dir), &mut all);
     }
     let mut calls = 0;
@@ -51,7 +51,7 @@ fn downloads_ignore_the_users_curl_configuration() {
 #[test]
 fn no_script_passes_a_password_in_the_environment() {
     let mut all = Vec::new();
-    for dir in ["templates", "playbooks"] {
+    for dir in ["templates", "playbooks", "node"] {
         collect_text_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(dir), &mut all);
     }
     assert!(all.len() > 100, "{} files were found", all.len());

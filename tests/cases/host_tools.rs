@@ -90,10 +90,10 @@ fn the_public_key_is_the_one_that_openssl_derives() {
         assert!(output.status.success(), "{script}");
         String::from_utf8(output.stdout).unwrap()
     };
-    // Only the first key has hacluster's format, which must be read without openssl.
+    // Only the first two keys have hacluster's formats, which must be read without openssl.
     for (algorithm, patches) in [
         ("EC -pkeyopt ec_paramgen_curve:P-256", &[("openssl pkey", "false")][..]),
-        ("EC -pkeyopt ec_paramgen_curve:P-384", &[]),
+        ("EC -pkeyopt ec_paramgen_curve:P-384", &[("openssl pkey", "false")]),
         ("ED25519", &[]),
     ] {
         let hash = shell(&format!(

@@ -14,6 +14,10 @@ pub(super) fn normalize_script(script: &str) -> String {
     text = text.replace(include_str!("../../src/component/patroni/api.sh"), "# patroni_api.sh\n");
     text = text.replace(include_str!("../../src/component/k3s/manifest.sh"), "# manifest.sh\n");
     text = text.replace(include_str!("../../src/component/postgres/run_sql.sh"), "");
+    text = text.replace(include_str!("../../src/playbook/resource/programs.sh"), "# programs.sh\n");
+    if let Some((begin, end)) = text.find("mkdir -p hacluster_node").zip(text.rfind("\n}\nset -- ")) {
+        text.replace_range(begin..end, "<modules>");
+    }
     let blocker_query = include_str!("../../src/component/postgres/blocker.sql").replace('\'', r"'\''");
     text = text.replace(&format!("'{blocker_query}'"), "<blocker.sql>");
     for name in SECRET_NAMES {

@@ -184,7 +184,7 @@ pub(super) fn render_result(case: &Case) -> String {
             out += &format!("{} = [{}, {}]\n", toml_key(&field.name), shown(&field.from), shown(&field.to));
         }
     }
-    out
+    out.replace(&*hacluster::base::node_package::HASH, "PACKAGE_HASH")
 }
 
 fn format_part(part: &DiffPart) -> String {

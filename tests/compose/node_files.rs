@@ -128,14 +128,3 @@ fn a_template_gets_no_further_files() {
         fs::read(cluster.path().join("templates/wiki.yaml")).unwrap()
     );
 }
-
-#[test]
-fn the_node_keeps_the_changes_of_containers() {
-    let root = env!("CARGO_MANIFEST_DIR");
-    let output = Command::new("python3")
-        .args(["-B", &format!("{root}/tests/compose/shipped_files.py")])
-        .env("PYTHONPATH", format!("{root}/templates/python:{root}/templates/compose"))
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-}

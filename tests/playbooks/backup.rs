@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use hacluster::playbook::resource::Kind;
+use serde_json::{Value, json};
 
 use super::{Cluster, lab_with};
 
@@ -13,6 +14,10 @@ const CONF: &str = "file:/etc/pgbackrest/pgbackrest.conf";
 
 fn lab_with_backup(table: &str) -> Cluster {
     lab_with("[backup]\nenabled = false\n\n[s3]\nenabled  = false\n", table)
+}
+
+fn settings_of(cluster: &Cluster, host: &str) -> Value {
+    serde_json::from_str(&cluster.file_text(&format!("{host}/file:/etc/pgbackrest/hacluster.json"))).unwrap()
 }
 
 fn has_resource(cluster: &Cluster, id: &str) -> bool {
@@ -30,6 +35,11 @@ fn a_repository_host_takes_the_backups_of_all_members() {
         "tls-server-auth=node3=cold,cold-timescaledb",
     ] {
         assert!(repository_conf.lines().any(|own| own == line), "{repository_conf}");
+    }
+    assert!(repository_conf.contains("\nexpire-auto=n\n"), "{repository_conf}");
+    for server in settings_of(&cluster, "nas")["servers"].as_array().unwrap() {
+        let line = format!("\npg{}-host={}\n", server["number"], server["host"].as_str().unwrap());
+        assert!(repository_conf.contains(&line), "{line}");
     }
     let member = cluster.file_text(&format!("node1/{CONF}"));
     assert!(member.contains("repo1-host=192.168.15.50\n") && !member.contains("cipher"), "{member}");
@@ -62,10 +72,9 @@ fn with_a_bucket_the_primary_takes_the_backups() {
     for host in ["node1", "nas"] {
         let conf = cluster.file_text(&format!("{host}/{CONF}"));
         assert!(conf.contains("repo1-s3-key-secret=(s3-secret-key)\n") && !conf.contains("-host"), "{conf}");
-        let script = cluster.file_text(&format!("{host}/file:/etc/pgbackrest/backup"));
-        assert!(script.contains("! leads || echo cold\n"), "{script}");
-        let has_timescaledb = script.contains(" || echo cold-timescaledb\n");
-        assert_eq!(has_timescaledb, host == "node1", "{script}");
+        let settings = settings_of(&cluster, host);
+        assert_eq!((&settings["is_repository_host"], &settings["servers"]), (&json!(false), &json!([])));
+        assert_eq!(settings["timescaledb_marker"].is_string(), host == "node1", "{settings}");
         // The pgBackRest service is not needed with a bucket, so no step may manage or notify it.
         let service = "pgbackrest.service";
         assert!(!has_resource(&cluster, &format!("{host}/unit:{service}")));
@@ -118,9 +127,8 @@ fn a_host_that_lost_its_backups_does_not_delete_their_copy() {
         .file_text("nas/file:/etc/pgbackrest/offsite");
     assert!(script.starts_with("#!/bin/sh\n"), "{script}");
     let script = script.replace("/srv/backups/postgres", &path_of("own").to_string_lossy());
-    fs::write(path_of("offsite"), script).unwrap();
-    fs::write(path_of("info"), INFO).unwrap();
-    for (name, text) in [("rclone", RCLONE), ("pgbackrest", PGBACKREST)] {
+    fs::write(path_of("offsite"), script.replace("/etc/pgbackrest/backup ", "backup ")).unwrap();
+    for (name, text) in [("rclone", RCLONE), ("backup", "#!/bin/sh\necho \"$*\" >>\"$HERE/log\"")] {
         fs::write(path_of(name), text).unwrap();
         fs::set_permissions(path_of(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
@@ -148,219 +156,7 @@ fn a_host_that_lost_its_backups_does_not_delete_their_copy() {
     fs::write(path_of("own").join(newest), "").unwrap();
     assert_eq!(run(), (true, String::new()), "an older one may have gone");
     let log = fs::read_to_string(path_of("log")).unwrap();
-    assert!(log.ends_with("offsite.conf --stanza=cold expire\n"), "{log}");
-}
-
-/// A pgBackRest stub that prints prepared files and records its arguments in `log`.
-const PGBACKREST: &str = r#"#!/bin/sh
-echo "$*" >>"$HERE/log"
-case "$*" in
-*" info") cat "$HERE/info" ;;
-*repo-ls*archive/*) cat "$HERE/archive" ;;
-*repo-ls*) echo backup.manifest ;;
-server-ping*) ! grep -qsF -- "${3}" "$HERE/down" ;;
-*--reset-pg*" backup") ! test -e "$HERE/slow" || exit 56 ;;
-*verify) cat "$HERE/verify" ;;
-*" backup") ! { cat "$HERE/lock" && rm "$HERE/lock"; } 2>/dev/null || exit 50 ;;
-esac
-"#;
-const INFO: &str = r#"[{"backup":[{"archive":{"start":"0000000100000000000000FE","stop":"0000000100000000000000FE"},"backrest":{"format":5,"version":"2.55.1"},"database":{"id":1,"repo-key":1},"label":"20200913-122640F","timestamp":{"start":1600000000,"stop":1600000004},"type":"full"}],"status":{"code":0}}]"#;
-const VALID_VERIFY_OUTPUT: &str = "  archiveId: 17-1, total WAL checked: 4, total valid WAL: 4\n  backup: 20200913-122640F, status: valid, total files checked: 9, total valid files: 9\n";
-
-/// Runs the repository host's backup script with the given WAL segments and `pgbackrest verify`
-/// output. Returns whether it succeeded, its output and the pgBackRest calls.
-fn run_backup_script(action: &str, archive: &[&str], verify: &str) -> (bool, String, String) {
-    run_script("backup", action, archive, &[("verify", verify)])
-}
-
-#[test]
-fn a_backup_does_not_wait_for_an_unreachable_member() {
-    let backups = |responses: &[(&str, &str)]| {
-        let (is_done, output, log) = run_script("backup", "diff", &[], responses);
-        assert!(is_done, "{output}");
-        let is_backup = |line: &&str| line.starts_with("--stanza=cold ") && line.ends_with(" backup");
-        log.lines().filter(is_backup).map(str::to_owned).collect::<Vec<_>>()
-    };
-    let whole = "--stanza=cold --type=diff --no-expire-auto backup";
-    let without = whole.replace("--type", "--reset-pg3-host --pg3-socket-path=/unreachable --type");
-    assert_eq!(backups(&[]), [whole]);
-    assert_eq!(backups(&[("down", "192.168.15.102")]), [&*without]);
-    assert_eq!(backups(&[("down", "192.168.15.102"), ("slow", "")]), [&*without, whole]);
-}
-
-/// Runs a script in the repository host's `/etc/pgbackrest`. `responses` replace the files of the stub.
-fn run_script(
-    name: &str,
-    action: &str,
-    archive: &[&str],
-    responses: &[(&str, &str)],
-) -> (bool, String, String) {
-    let dir = tempfile::tempdir().unwrap();
-    let path_of = |name: &str| dir.path().join(name);
-    let row = |name: &&str| format!("17-1/{}/{name}-c348.gz\n", &name[..16]);
-    fs::create_dir_all(path_of("own/backup/cold")).unwrap();
-    let script = lab_with_backup("[backup]\nhost = \"nas\"\noffsite = \"daily\"\n\n[s3]\n")
-        .file_text(&format!("nas/file:/etc/pgbackrest/{name}"))
-        .replace("/srv/backups/postgres", &path_of("own").to_string_lossy());
-    let files = [
-        ("backup", script.as_str()),
-        ("info", INFO),
-        ("archive", &archive.iter().map(row).collect::<String>()),
-        ("verify", VALID_VERIFY_OUTPUT),
-        ("rclone", RCLONE),
-        ("pgbackrest", PGBACKREST),
-        ("sleep", "#!/bin/sh\n"),
-        ("curl", "#!/bin/sh\n"),
-    ];
-    for (name, text) in files.iter().chain(responses) {
-        fs::write(path_of(name), text).unwrap();
-        fs::set_permissions(path_of(name), fs::Permissions::from_mode(0o755)).unwrap();
-    }
-    let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap());
-    let mut command = Command::new("sh");
-    let output = command
-        .arg(path_of("backup"))
-        .arg(action)
-        .env("PATH", path)
-        .env("HERE", dir.path())
-        .output()
-        .unwrap();
-    let message = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    (output.status.success(), message, fs::read_to_string(path_of("log")).unwrap())
-}
-
-/// pgBackRest itself does not check for missing WAL segments.
-#[test]
-fn missing_wal_segments_are_reported() {
-    // The segments start before the first backup, cross a log file boundary and continue on another
-    // timeline.
-    let (old, first, last) =
-        ("000000010000000000000003", "0000000100000000000000FE", "0000000100000000000000FF");
-    let (next, after, behind) =
-        ("000000010000000100000000", "000000020000000100000000", "000000020000000100000001");
-    let cases: [(&[&str], &str); 6] = [
-        (&[old, first, last, next, after, behind], ""),
-        (&[first, last, after, behind], ""),
-        (&[first, next, after], "cold: the archive lacks 0000000100000000000000FF\n"),
-        (
-            &[old, first, behind],
-            "cold: the archive lacks 0000000200000000000000FF to 000000020000000100000000\n",
-        ),
-        (&[old, last], "cold: the archive lacks 0000000100000000000000FE\n"),
-        (&[old], "cold: the archive lacks 0000000100000000000000FE\n"),
-    ];
-    for (archive, expected) in cases {
-        let (succeeded, message, _) = run_backup_script("verify", archive, VALID_VERIFY_OUTPUT);
-        assert_eq!((succeeded, message), (expected.is_empty(), format!("cold:\n{expected}")), "{archive:?}");
-    }
-}
-
-#[test]
-fn gaps_are_found_with_every_segment_size() {
-    for bits in 20..=30 {
-        let per_log = 1_u64 << (32 - bits);
-        let name = |number: u64| format!("00000001{:08X}{:08X}", number / per_log, number % per_log);
-        let [first, last, next] = [per_log - 2, per_log - 1, per_log].map(name);
-        let start = format!(r#""lsn":{{"start":"0/{:X}"}},"backrest""#, ((per_log - 2) << bits) + 0x28);
-        let info = INFO.replace("0000000100000000000000FE", &first).replace("\"backrest\"", &start);
-        let message = |archive: &[&str]| run_script("backup", "verify", archive, &[("info", &info)]).1;
-        assert_eq!(message(&[&first, &last, &next]), "cold:\n", "{bits}");
-        assert_eq!(message(&[&first, &next]), format!("cold:\ncold: the archive lacks {last}\n"), "{bits}");
-    }
-}
-
-#[test]
-fn old_backups_expire_only_if_a_valid_one_remains() {
-    let complete = ["0000000100000000000000FE", "0000000100000000000000FF"];
-    let corrupt = VALID_VERIFY_OUTPUT.replace("status: valid", "status: invalid");
-    let newer = format!("{corrupt}{}", VALID_VERIFY_OUTPUT.replace("20200913", "20200914"));
-    let cases: [(&str, &[&str], &str, &str, bool); 7] = [
-        ("full", &complete, VALID_VERIFY_OUTPUT, "", true),
-        ("full", &complete, &corrupt, "the backup 20200913-122640F is corrupt", false),
-        ("full", &complete[1..], VALID_VERIFY_OUTPUT, "the archive lacks 0000000100000000000000FE", false),
-        ("full", &complete, "No usable backup.info file", "no backup can be read", false),
-        ("expire", &complete, &corrupt, "nothing was removed", false),
-        ("expire", &complete[1..], VALID_VERIFY_OUTPUT, "nothing was removed", false),
-        ("expire", &complete, &newer, "", true),
-    ];
-    for (action, archive, verify, expected, removes) in cases {
-        let (succeeded, message, log) = run_backup_script(action, archive, verify);
-        assert!(succeeded == removes && message.contains(expected), "{action} {verify}: {message}");
-        assert_eq!(log.lines().any(|line| line.ends_with(" expire")), removes, "{action} {verify}: {log}");
-        let expires_corrupt = log.contains("expire --set=20200913-122640F");
-        assert_eq!(expires_corrupt, action == "expire" && removes, "{log}");
-    }
-}
-
-const ARCHIVE: [&str; 1] = ["0000000100000000000000FE"];
-
-/// A full backup: its age in days, and whether it has page checksum errors.
-type FullBackup = (i64, bool);
-
-/// Returns the output of `pgbackrest info`. A backup's label is its age.
-fn info_of(backups: &[FullBackup]) -> String {
-    let backup = |(age, is_damaged): &FullBackup| {
-        serde_json::json!({
-            "label": format!("{age}F"), "type": "full", "database": { "id": 1 }, "error": is_damaged,
-            "error-list": if *is_damaged { vec!["base/5/16384"] } else { vec![] },
-            "archive": { "start": ARCHIVE[0], "stop": ARCHIVE[0] },
-            "timestamp": { "stop": jiff::Timestamp::now().as_second() - age * 86400 - 7200 },
-        })
-    };
-    let backups: Vec<_> = backups.iter().map(backup).collect();
-    serde_json::json!([{ "backup": backups, "status": { "code": 0 } }]).to_string()
-}
-
-#[test]
-fn a_backup_with_damaged_pages_fails_and_expires_nothing() {
-    let info = info_of(&[(40, false), (0, true)]);
-    for action in ["full", "diff", "verify"] {
-        let (succeeded, message, log) = run_script("backup", action, &ARCHIVE, &[("info", &info)]);
-        assert!(!succeeded && message.contains("0F has page checksum errors in base/5/16384"), "{message}");
-        assert!(!log.lines().any(|line| line.ends_with(" expire")), "{log}");
-    }
-    let conf = lab_with_backup("[backup]\nhost = \"nas\"\n[s3]\nenabled = false\n")
-        .file_text(&format!("nas/{CONF}"));
-    assert!(conf.contains("\nexpire-auto=n\n"), "{conf}");
-}
-
-/// pgBackRest keeps only the newest full backup from before the retention period of 30 days.
-#[test]
-fn a_damaged_backup_never_replaces_a_good_one_at_the_start_of_the_retention_period() {
-    let cases: [(&[FullBackup], Option<u32>); 4] = [
-        (&[(47, false), (40, false), (33, true), (0, false)], Some(41)),
-        (&[(47, false), (40, true), (33, false), (0, false)], None),
-        (&[(40, false), (20, true), (0, false)], None),
-        (&[(40, true), (33, true), (0, false)], None),
-    ];
-    for (backups, days) in cases {
-        for (script, action) in [("backup", "full"), ("backup", "expire"), ("offsite", "")] {
-            let (succeeded, message, log) =
-                run_script(script, action, &ARCHIVE, &[("info", &info_of(backups))]);
-            let last =
-                log.lines().last().filter(|line| succeeded && line.ends_with(" expire")).expect(&message);
-            let retention = last.split(' ').find_map(|word| word.strip_prefix("--repo1-retention-full="));
-            assert_eq!(retention.map(|days| days.parse().unwrap()), days, "{script} {action} {backups:?}");
-        }
-    }
-}
-
-#[test]
-fn only_superseded_damaged_backups_are_removed_early() {
-    let info = info_of(&[(28, true), (21, false), (14, true), (7, true), (0, true)]);
-    let (succeeded, message, log) = run_script("backup", "expire", &ARCHIVE, &[("info", &info)]);
-    let removed: Vec<_> = log.lines().filter_map(|line| Some(line.split_once("expire --set=")?.1)).collect();
-    assert!(succeeded && removed == ["14F", "7F"], "{message}{log}");
-}
-
-#[test]
-fn a_backup_waits_only_for_a_running_one() {
-    for (error, expected) in
-        [("Resource temporarily unavailable", (true, 2)), ("Permission denied", (false, 1))]
-    {
-        let (succeeded, message, log) = run_script("backup", "diff", &ARCHIVE, &[("lock", error)]);
-        assert_eq!((succeeded, log.matches(" backup\n").count()), expected, "{message}{log}");
-    }
+    assert!(log.ends_with("expire-copy 30 --config=/etc/pgbackrest/offsite.conf --stanza=cold\n"), "{log}");
 }
 
 #[test]
@@ -369,7 +165,7 @@ fn the_only_member_tests_its_own_backups() {
                 [backup]\nhost = \"n1\"\ntest = \"daily\"\n[[node]]\nname = \"n1\"\naddress = \"10.0.0.1\"\n";
     let cluster = Cluster::from_inventory(hacluster::inventory::parse("one.toml", text.as_bytes()).unwrap());
     assert!(has_resource(&cluster, "n1/unit:pgbackrest-test.timer"));
-    assert!(cluster.file_text("n1/file:/etc/pgbackrest/tell").contains("\ntried cluster one\n"));
+    assert_eq!(settings_of(&cluster, "n1")["tests"], json!(["cluster"]));
 }
 
 /// The plan distinguishes backups of this cluster's data from backups of another cluster.
@@ -382,7 +178,7 @@ fn backups_of_another_cluster_are_detected() {
     let Kind::Assert(assert) = &step.kind else { panic!() };
     let here = |path: &str| path_of(path).to_string_lossy().into_owned();
     let check = assert.check.replace("/srv/backups", &here("srv")).replace("/var/lib/pgbackrest", &here(""));
-    for (name, response_file) in [("curl", "patroni"), ("runuser", "info")] {
+    for (name, response_file) in [("curl", "patroni"), ("setpriv", "info")] {
         let text = format!("#!/bin/sh\ncat {} 2>/dev/null", path_of(response_file).display());
         fs::write(path_of(name), text).unwrap();
         fs::set_permissions(path_of(name), fs::Permissions::from_mode(0o755)).unwrap();
@@ -398,11 +194,7 @@ fn backups_of_another_cluster_are_detected() {
     fs::write(path_of("patroni"), r#"{"state": "running", "database_system_identifier": "7123"}"#).unwrap();
     assert!(check_passes(), "the backups cannot be read here yet");
     for (id, same) in [("7123", true), ("71234", false)] {
-        fs::write(
-            path_of("info"),
-            format!(r#"[{{"db":[{{"id":1,"repo-key":1,"system-id":{id},"version":"17"}}]}}]"#),
-        )
-        .unwrap();
+        fs::write(path_of("info"), format!("[db]\ndb-id=1\ndb-system-id={id}\n")).unwrap();
         assert_eq!(check_passes(), same, "{id}");
     }
 }

@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-import hacluster_checker as checker
+from hacluster_node.vip import checker
 
 
 class CheckerTest(unittest.TestCase):

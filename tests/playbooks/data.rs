@@ -1,9 +1,6 @@
 //! Runs the node's script for data backups with real restic, and the agents' SQL with a real PostgreSQL.
 
-use std::fs;
 use std::process::Command;
-
-use hacluster::playbook::render::Renderer;
 
 use super::mock_server::conda_program;
 
@@ -12,16 +9,11 @@ const POSTGRESQL_SHA256: &str = "e764d45ed304b00810b66aed3dda1cabfe81e724455ad91
 
 /// Runs a file of `tests/playbooks/data` in its own namespaces.
 fn run_with_modules(arguments: &[&str], variables: &[(&str, &str)]) {
-    let (dir, renderer) = (tempfile::tempdir().unwrap(), Renderer::new(None, None));
-    for name in ["hacluster_data.py", "data_paths.py", "data_repository.py"] {
-        let text = renderer.template(&format!("data_backup/{name}"), &minijinja::context! {}).unwrap();
-        fs::write(dir.path().join(name), text).unwrap();
-    }
     let output = Command::new("unshare")
         .args(["-mn", "/usr/bin/python3", "-B"])
         .args(arguments)
         .current_dir(format!("{ROOT}/tests/playbooks/data"))
-        .env("HACLUSTER_DATA", dir.path())
+        .env("PYTHONPATH", format!("{ROOT}/node"))
         .envs(variables.iter().copied())
         .output()
         .unwrap();

@@ -1,7 +1,6 @@
 //! Tests of etcd's settings and certificates, and of how its gateway's responses are interpreted.
 
 mod keeper;
-mod leader;
 mod start_guard;
 
 use hacluster::facts::{Facts, Needs, View, parse_facts};

@@ -162,18 +162,7 @@ fn checker_passes_its_tests() {
     let output = std::process::Command::new("unshare")
         .args(["-rn", "python3", "-B", "tests/playbooks/checker.py"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .envs([("PYTHONPATH", "templates/python:templates/checker"), ("PRIMARY_CHECK", &script)])
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-}
-
-#[test]
-fn provider_agent_passes_its_tests() {
-    let output = std::process::Command::new("unshare")
-        .args(["-rn", "sh", "-c", "ip link set lo up && python3 -B tests/playbooks/vip_moves.py"])
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .env("PYTHONPATH", "templates/python:templates/vip_provider:tests/lab/drills/vip_provider")
+        .envs([("PYTHONPATH", "node"), ("PRIMARY_CHECK", &script)])
         .output()
         .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

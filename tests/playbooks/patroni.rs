@@ -2,7 +2,6 @@
 
 mod dcs;
 mod fast_failover;
-mod hand_back;
 mod may_lead;
 mod switchover;
 

@@ -1,21 +1,8 @@
-//! Tests of the copy of the pods' output to the journal. `pod_logs.py` runs the program.
-
-use std::process::Command;
+//! Tests of the copy of the pods' output to the journal.
 
 use hacluster::inventory;
 
 use super::{Cluster, example_inventory};
-
-#[test]
-fn lines_survive_rotation_and_restarts() {
-    let root = env!("CARGO_MANIFEST_DIR");
-    let output = Command::new("python3")
-        .args(["-B", &format!("{root}/tests/playbooks/pod_logs.py")])
-        .env("PYTHONPATH", format!("{root}/templates/logs:{root}/templates/python"))
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-}
 
 #[test]
 fn only_kubernetes_nodes_copy_and_label_the_output() {

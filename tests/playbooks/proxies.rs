@@ -278,11 +278,3 @@ fn a_witness_runs_only_sentinel_and_a_pair_writes_without_a_replica() {
     assert_lines(&pair.file_text(REDIS), &["min-replicas-to-write 0"]);
     assert_lines(&cluster("").file_text(REDIS), &["min-replicas-to-write 1"]);
 }
-
-#[test]
-fn a_slow_edge_proxy_is_not_reported_as_drift() {
-    let test = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/edge_timeout.py");
-    let arguments = ["-rn", "sh", "-c", r#"ip link set lo up && python3 -B "$0""#, test];
-    let output = std::process::Command::new("unshare").args(arguments).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-}

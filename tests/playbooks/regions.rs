@@ -64,10 +64,3 @@ fn a_delay_reaches_patroni() {
     assert_eq!(settings["upstream"]["recovery_min_apply_delay"], "3600s");
     assert_eq!(settings["upstream"]["host"], "10.1.0.11,10.1.0.12");
 }
-
-#[test]
-fn a_region_that_was_just_fenced_promotes_no_member() {
-    let test = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/region_promotion.py");
-    let output = std::process::Command::new("python3").args(["-B", test]).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-}

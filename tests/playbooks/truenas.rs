@@ -37,10 +37,12 @@ fn set_up_nas(dir: &Path, cluster: &Cluster) {
     symlink(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/truenas/midclt"), dir.join("midclt")).unwrap();
     fs::create_dir(dir.join(".ssh")).unwrap();
     fs::write(dir.join(".ssh/authorized_keys"), "ssh-ed25519 AAAA").unwrap();
-    for name in ["app", "compose.json"] {
-        let text = cluster.file_text(&format!("truenas/file:/mnt/tank/hacluster/{name}"));
-        fs::write(dir.join(name), text).unwrap();
-    }
+    fs::write(dir.join("compose.json"), cluster.file_text("truenas/file:/mnt/tank/hacluster/compose.json"))
+        .unwrap();
+    fs::write(dir.join("app"), super::programs::checkout_launcher("truenas.app")).unwrap();
+    let step = cluster.resources.iter().find(|one| one.id == "truenas/command:truenas-app").unwrap();
+    let hacluster::playbook::resource::Kind::Command(command) = &step.kind else { panic!() };
+    fs::write(dir.join("arguments"), command.run.split_once("/app make ").unwrap().1).unwrap();
     for name in STUBS.map(|(name, _)| name).into_iter().chain(["app"]) {
         fs::set_permissions(dir.join(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
@@ -51,8 +53,10 @@ fn run_app_script(dir: &Path, version: &str, action: &str) -> (bool, String) {
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
     // Executing the file directly fails while a process that another test forked still has it open for writing.
     let output = Command::new("python3")
+        .arg("-B")
         .arg(dir.join("app"))
         .arg(action)
+        .args(fs::read_to_string(dir.join("arguments")).unwrap().split(' '))
         .env("PATH", path)
         .env("HERE", dir)
         .env("MIDCLT", dir)
@@ -175,10 +179,9 @@ fn a_key_that_is_revoked_on_truenas_is_removed_from_the_node() {
 
 #[test]
 fn a_node_that_does_not_start_is_reported_with_its_log_within_the_step_timeout() {
-    let dir = nas_with_app(&with_truenas());
     let text = with_truenas().inventory.source().text.replace("[ssh]\n", "[ssh]\nstep_timeout = \"10s\"\n");
     let cluster = Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
-    fs::write(dir.path().join("app"), cluster.file_text("truenas/file:/mnt/tank/hacluster/app")).unwrap();
+    let dir = nas_with_app(&cluster);
     fs::write(dir.path().join("hangs"), "").unwrap();
     let started = std::time::Instant::now();
     let (succeeded, stderr) = run_app_script(dir.path(), CURRENT, "make");

@@ -93,16 +93,12 @@ fn cloudflare_converges_in_one_run_despite_a_rate_limit() {
         "api_url": format!("http://127.0.0.1:{}", api.port), "api_token": "valid-lab-token", "cluster": "a",
         "zone": "example.net", "check_interval": 60, "pools": [pool],
     });
-    let (dir, renderer) =
-        (tempfile::tempdir().unwrap(), hacluster::playbook::render::Renderer::new(None, None));
+    let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("settings.json"), settings.to_string()).unwrap();
-    for name in ["cloudflare_dns.py", "dns_provider.py"] {
-        let text = renderer.template(&format!("geodns/{name}"), &minijinja::context! {}).unwrap();
-        fs::write(dir.path().join(name), text).unwrap();
-    }
+    fs::write(dir.path().join("publish"), super::programs::checkout_launcher("geodns.cloudflare")).unwrap();
     for action in ["apply", "check"] {
         let mut publish = Command::new("python3");
-        publish.args(["cloudflare_dns.py", action]).env("no_proxy", "*").current_dir(&dir);
+        publish.args(["-B", "publish", action]).env("no_proxy", "*").current_dir(&dir);
         let output = publish.output().unwrap();
         assert!(output.status.success(), "{action}: {}", String::from_utf8_lossy(&output.stderr));
     }

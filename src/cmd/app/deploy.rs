@@ -105,7 +105,8 @@ async fn current_build_of_tag(ui: &Ui, workspace: &Workspace, name: &str) -> Res
     let (state, image) = (TagState::read(app, &workspace.hosts, &observed.facts), app.table.text("image"));
     let any_node = || observed.facts.keys().next().filter(|_| image.contains('@'));
     let Some(node) = state.digests.first().map(|(_, node)| node).or_else(any_node) else { return Ok(None) };
-    let digest = tags::resolve(workspace, app, node, &connect::probers_for(&reached).ok).await;
+    let digest =
+        tags::resolve(workspace, app, &observed.facts, node, &connect::probers_for(&reached).ok).await;
     let digest =
         digest.map_err(|why| Failure::on_host(node, format!("cannot look up {}: {why}", tagged(image))))?;
     let is_current = !image.contains('@') && state.has(&digest) && !state.has_different_builds();

@@ -14,13 +14,13 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::base::node_package;
 use crate::base::printed_command::{HACLUSTER, static_message};
-use crate::base::shell::words;
 use crate::cmd::data::args::{DataCommand, StoreSelection};
 use crate::cmd::runtime::block_on;
 use crate::connection::connect::{self, HostConnections};
 use crate::exec::{Event, EventSink as _};
-use crate::health::stores::SCRIPT;
+use crate::health::stores::PROGRAM;
 use crate::playbook::CopyMethod;
 use crate::playbook::expand::Store;
 use crate::project::options::Globals;
@@ -108,12 +108,7 @@ impl<'a> Nodes<'a> {
 
     /// Runs a command of the store's script.
     async fn call(&self, store: &Store, command: &str, arguments: &[&str]) -> Result<String, Failure> {
-        let script = format!(
-            "test -x {SCRIPT} || {{ echo 'the backups are not set up; run `hacluster apply`' >&2; exit 1; }}\n\
-             {SCRIPT} {command} {} {}",
-            store.name,
-            words(arguments.iter().copied())
-        );
+        let script = node_package::command(PROGRAM, [command, &store.name].iter().chain(arguments).copied());
         self.run(store, command, &script).await
     }
 

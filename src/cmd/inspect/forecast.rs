@@ -8,7 +8,7 @@ use crate::base::duration;
 use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::cmd::runtime::block_on;
 use crate::component::inspection::forecast::{Forecast, HISTORY_SECONDS, Prediction};
-use crate::component::inspection::probe::{LIMITS, Probe};
+use crate::component::inspection::probe::Probe;
 use crate::component::pgbackrest::Instance;
 use crate::project::cluster::Cluster;
 use crate::project::options::Globals;
@@ -31,7 +31,7 @@ pub(crate) struct ForecastArgs {
 
 pub(crate) fn run(ui: &Ui, globals: &Globals, args: &ForecastArgs) -> Result<Exit, Failure> {
     let (session, now) = (InspectionSession::load(ui, globals)?, unix_now());
-    let probe = Probe { modules: LIMITS, since: now - HISTORY_SECONDS, instance: None };
+    let probe = Probe { program: "limits", since: now - HISTORY_SECONDS, instance: None };
     let responses = block_on(probe.run(&session.workspace))??;
     let forecast = Forecast::new(&responses.by_node, &releases(&session.workspace), now);
     let (mut records, mut text, mut due) =

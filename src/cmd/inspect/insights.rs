@@ -9,7 +9,7 @@ use crate::cmd::psql::find_instance;
 use crate::cmd::runtime::block_on;
 use crate::component::inspection::availability::Availability;
 use crate::component::inspection::insights::{Finding, Insights, Statement};
-use crate::component::inspection::probe::{ACTIVITY, Probe};
+use crate::component::inspection::probe::Probe;
 use crate::component::pgbackrest::TargetTime;
 use crate::project::options::Globals;
 use crate::report::error::{Exit, Failure};
@@ -49,7 +49,8 @@ pub(crate) fn run(ui: &Ui, globals: &Globals, args: &InsightsArgs) -> Result<Exi
     let session = InspectionSession::load(ui, globals)?;
     let (workspace, (since, _)) = (&session.workspace, session.period(&args.since, None)?);
     let instance = find_instance(workspace, args.component.as_deref())?;
-    let responses = block_on(Probe { modules: ACTIVITY, since, instance: Some(&instance) }.run(workspace))??;
+    let responses =
+        block_on(Probe { program: "activity", since, instance: Some(&instance) }.run(workspace))??;
     let Insights { mut statements, statements_since, findings, availability, unknown } =
         Insights::new(&workspace.names_with_role(instance.unit), &responses, since, unix_now());
     statements.truncate(args.top);

@@ -11,7 +11,7 @@ use crate::cmd::logs::args::parse_time;
 use crate::cmd::runtime::block_on;
 use crate::component::inspection::event::{EventKind, NodeEvent};
 use crate::component::inspection::incident::{Incident, Promotion};
-use crate::component::inspection::probe::{EVENTS, Probe};
+use crate::component::inspection::probe::Probe;
 use crate::component::inspection::timeline::Timeline;
 use crate::component::patroni::losses::max_downtime_seconds;
 use crate::component::pgbackrest::TargetTime;
@@ -92,7 +92,7 @@ fn read_timeline(session: &InspectionSession<'_>, since: f64) -> Result<(Timelin
         ..Timeline::default()
     };
     let responses =
-        block_on(Probe { modules: EVENTS, since: since - LEAD_SECONDS, instance: None }.run(workspace))??;
+        block_on(Probe { program: "events", since: since - LEAD_SECONDS, instance: None }.run(workspace))??;
     timeline.fill(responses.by_node, &responses.clock_offsets);
     let skews = responses.clock_offsets.iter().map(|(node, offset)| {
         format!("the clock of {node} differs by {offset:+.1} s from this machine's; its times are corrected")

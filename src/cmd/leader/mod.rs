@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::consent;
 use super::node::candidates;
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::cmd::leader::args::{MaintenanceCommand, ReinitArgs, SwitchoverArgs};
@@ -159,8 +160,10 @@ async fn check_data_directory(hosts: &LockedHosts, member: &str) -> Result<(), F
 /// Checks the data directory, and lets the recorder keep the WAL that only `member` has.
 async fn prepare_reinit(ui: &Ui, hosts: &LockedHosts, member: &str) -> Result<(), Failure> {
     check_data_directory(hosts, member).await?;
-    let program = "/usr/local/lib/hacluster-recorder/recorder_wal.py";
-    let script = format!("cd / && test ! -e {program} || runuser -u postgres -- python3 -B {program}");
+    let keep_wal = node_package::command("recorder.wal", []);
+    let script = format!(
+        "cd / && test ! -e /usr/local/lib/hacluster-recorder/settings.json || runuser -u postgres -- {keep_wal}"
+    );
     match hosts.run(member, &script, Duration::from_mins(2)).await {
         Ok(output) if output.success() => {}
         // A corrupt data directory must not prevent a new clone.
@@ -185,10 +188,11 @@ fn reinit_script(cluster: &Cluster, member: &str, call: &str) -> String {
     let address = host.map_or_default(|host| host.address.to_string());
     format!(
         "output=$({})\nprintf '%s\\n' \"$output\"\ncase $output in *Success*) ;; *) exit 1 ;; esac\n\
-         member={} url=https://{address}:{}/patroni\n{}",
+         member={} url=https://{address}:{}/patroni\n{}{}",
         patronictl(call),
         quote(member),
         cluster.inventory.postgres.rest_port,
+        crate::component::patroni::local_function(),
         include_str!("wait_for_replica.sh")
     )
 }

@@ -3,8 +3,7 @@
 copies=0 idle=0 state=
 while [ $copies -le 1 ] && [ $idle -lt 90 ]; do
     previous=$state
-    state=$(curl -qs -m 3 --noproxy '*' --cacert /etc/patroni/tls/ca.crt "$url" |
-        python3 -c 'import json, sys; print(json.load(sys.stdin)["state"])' 2>/dev/null) || state=unreachable
+    state=$(patroni_local state "$url" 2>/dev/null) || state=unreachable
     case $state in
     running) exit 0 ;;
     # Patroni repeats a failed copy without end.

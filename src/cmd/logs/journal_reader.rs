@@ -6,6 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::entry::{FIELDS, LogEntry};
+use crate::base::node_package;
 use crate::base::shell::words;
 use crate::connection::connect::open_prober;
 use crate::transport::{OUTPUT_LIMIT, ProbeScript, Prober, SshTarget};
@@ -39,7 +40,7 @@ impl JournalFilter {
                 (format!("journalctl --quiet --all --output=json --output-fields={FIELDS}"), "unit", units)
             }
             LogSource::Pods(names) => {
-                (words(["python3", "-IBc", include_str!("pod_logs.py")]), "namespace", names)
+                (node_package::command("kubernetes.print_logs", []), "namespace", names)
             }
         };
         let mut flags: Vec<String> = names.iter().map(|name| format!("--{selector}={name}")).collect();

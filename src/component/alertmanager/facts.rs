@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::node_package;
 use crate::facts::Facts;
 
 /// The role of the nodes that run Prometheus and Alertmanager.
 pub(crate) const ROLE: &str = "monitoring";
-pub(crate) const SCRIPT: &str = "/usr/local/sbin/hacluster-alerts";
+pub(crate) const PROGRAM: &str = "monitoring.alerts";
 
 pub(crate) fn list_query() -> String {
-    format!("{SCRIPT} list")
+    node_package::query(PROGRAM, ["list"])
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 
-use super::facts::{ROLE, SCRIPT};
+use super::facts::{PROGRAM, ROLE};
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
-use crate::base::shell::quote;
 use crate::inventory::Host;
 use crate::report::error::{Failure, Reason};
 use crate::transport::Connection;
@@ -57,7 +57,7 @@ impl MonitoringNodes {
 }
 
 async fn run<T: DeserializeOwned>(link: &Connection, arguments: &[&str]) -> Result<T, String> {
-    let arguments: String = arguments.iter().map(|argument| format!(" {}", quote(argument))).collect();
-    let output = link.run_checked(&format!("{SCRIPT}{arguments}"), TIMEOUT).await?;
+    let output =
+        link.run_checked(&node_package::command(PROGRAM, arguments.iter().copied()), TIMEOUT).await?;
     serde_json::from_str(&output).map_err(|error| format!("unexpected response: {error}"))
 }

@@ -1,7 +1,7 @@
 //! Applications: the `[[app]]` table, on Kubernetes or on Docker nodes.
 //!
 //! With `[k3s]`, `playbooks/app.toml` applies Kubernetes objects. Otherwise `playbooks/app-docker.toml`
-//! runs one container per node, which `templates/app/hacluster_app.py` releases and supervises.
+//! runs one container per node, which the program `app.main` releases and supervises.
 
 pub(crate) mod checks;
 pub(crate) mod environment;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
 use crate::facts::Needs;
 use crate::inventory::product::app::DockerApp;
@@ -26,7 +27,7 @@ struct NodeReport {
 }
 
 fn report_query(app: &DockerApp<'_>) -> String {
-    format!("/usr/local/sbin/hacluster-app report {}", app.name())
+    node_package::query("app.main", ["report", app.name()])
 }
 
 pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {

@@ -2,7 +2,7 @@
 //!
 //! One region is the primary, and the others are Patroni standby clusters. A region's role is stored in
 //! its own etcd and not in its inventory, so `apply` cannot change the role. `operations` changes it for
-//! `hacluster dr`, and a guard on the nodes (`templates/dr/region.py`) fences a primary region that
+//! `hacluster dr`, and a guard on the nodes (`patroni.region`) fences a primary region that
 //! has been replaced.
 //!
 //! Every change from primary to standby passes through the fenced state, in which a region is read-only

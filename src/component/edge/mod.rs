@@ -1,6 +1,6 @@
 //! The HTTPS edge outside Kubernetes, and the routes that it serves.
 //!
-//! `playbooks/edge.toml` installs the proxy, and `templates/edge/hacluster_edge.py` loads its routes and
+//! `playbooks/edge.toml` installs the proxy, and the program `edge.main` loads its routes and
 //! reads them back.
 
 pub(crate) mod checks;

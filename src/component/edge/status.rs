@@ -11,7 +11,7 @@ use crate::inventory::product::edge::Route;
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 
-const REPORT_QUERY: &str = "/usr/local/sbin/hacluster-edge report";
+const REPORT_QUERY: &str = "hacluster_node.edge.main report";
 /// The remaining validity below which a certificate should have been renewed.
 const MIN_VALID_DAYS: i64 = 14;
 

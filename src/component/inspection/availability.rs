@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// A primary that stays in its role for longer than this still reaches etcd.
 const MAX_STEP_DOWN_SECONDS: f64 = 120.0;
 
-/// The states of `templates/recorder/recorder_watcher.py`.
+/// The states of the program `recorder.watcher`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum WatcherState {

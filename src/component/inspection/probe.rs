@@ -8,10 +8,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::base::builtin;
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
-use crate::base::shell::quote;
-use crate::component::host_agent::{python_command, python_modules};
 use crate::component::pgbackrest::Instance;
 use crate::connection::connect::open_prober;
 use crate::connection::targets::ssh_targets;
@@ -22,18 +20,11 @@ use crate::secrets::redact::redact_text;
 use crate::transport::{ProbeScript, SshTarget};
 use crate::workspace::Workspace;
 
-type Modules = &'static [(&'static str, &'static str)];
-
-pub(crate) const EVENTS: Modules =
-    python_modules!("inspector": "response", "prometheus", "journal", "states", "events");
-pub(crate) const LIMITS: Modules =
-    python_modules!("inspector": "response", "prometheus", "openpgp", "limits");
-pub(crate) const ACTIVITY: Modules = python_modules!("inspector": "response", "checks", "states", "activity");
-const RECORDER: [&str; 4] = ["recorder_store", "recorder_sql", "recorder_gauges", "recorder_statements"];
 const TIMEOUT: Duration = Duration::from_mins(4);
 
 pub(crate) struct Probe<'a> {
-    pub modules: Modules,
+    /// The module of the subpackage `inspector`.
+    pub program: &'static str,
     /// The start of the history to read.
     pub since: f64,
     /// The PostgreSQL instance whose nodes are probed, or `None` for all nodes.
@@ -128,10 +119,9 @@ impl Probe<'_> {
             "component": self.instance.map(name),
             "has_prometheus": cluster.inventory.is_monitored() && has_role("monitoring"),
         });
-        let recorder = RECORDER.map(|name| (name, builtin::template(&format!("recorder/{name}.py"))));
-        ProbeScript::read_only(python_command(
-            &[&recorder, self.modules].concat(),
-            &quote(&fields.to_string()),
+        ProbeScript::read_only(node_package::command(
+            &format!("inspector.{}", self.program),
+            [&*fields.to_string()],
         ))
     }
 }

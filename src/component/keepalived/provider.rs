@@ -10,7 +10,7 @@ use crate::inventory::product::vip_provider::provider_vips;
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{StatusContext, StatusSection};
 
-const REPORT_QUERY: &str = "/etc/hacluster/vip/agent report";
+const REPORT_QUERY: &str = "hacluster_node.vip.agent report";
 
 /// The state of one VIP on one node.
 #[derive(Debug, Deserialize, Serialize)]

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::node_package;
 use crate::base::shell::quote;
 use crate::facts::{Facts, Needs, View};
 use crate::playbook::resource::change::{ActualState, Change, FieldChange, Fields, fields};
@@ -49,7 +50,7 @@ pub(super) struct JobReport {
 }
 
 pub(super) fn report_query() -> String {
-    format!("{PROGRAM} report")
+    node_package::query("nomad.main", ["report"])
 }
 
 impl JobReport {
@@ -85,7 +86,7 @@ impl ResourceKind for NomadJob {
     }
 
     fn diff_query(&self) -> Option<(String, Secret)> {
-        Some((format!("{PROGRAM} plan {}", quote(&self.name)), self.text.clone()?))
+        Some((node_package::query("nomad.main", ["plan", &self.name]), self.text.clone()?))
     }
 
     fn parse_diff_parts(&self, output: &str) -> Vec<DiffPart> {

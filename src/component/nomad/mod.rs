@@ -1,4 +1,4 @@
-//! Nomad and its jobs. The work on the nodes is done by `templates/nomad/hacluster_nomad.py`.
+//! Nomad and its jobs. The work on the nodes is done by the program `nomad.main`.
 
 pub mod job;
 pub(crate) mod losses;

@@ -38,3 +38,8 @@ pub(crate) mod safety_changes;
 pub(crate) mod synchronous;
 pub(crate) mod commit_check;
 mod fast_failover;
+
+/// Returns the shell function `patroni_local`, through which scripts read Patroni's settings and state.
+pub(crate) fn local_function() -> String {
+    crate::base::node_package::shell_function("patroni_local", "patroni.local")
+}

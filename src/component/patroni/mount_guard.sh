@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Fails if the data directory is a mount point that holds anything besides PostgreSQL's files.
 
-data=$(python3 -c 'import yaml; print(yaml.safe_load(open("/etc/patroni/config.yml"))["postgresql"]["data_dir"])') || exit 1
+data=$(patroni_local setting data_dir) || exit 1
 mountpoint -q "$data" || exit 0
 for path in "$data"/* "$data"/.[!.]* "$data"/..?*; do
     [ -e "$path" ] || [ -L "$path" ] || continue

@@ -95,12 +95,11 @@ impl Catalog {
             .map_err(|error| format!("unexpected repository listing: {error}"))?;
         let database = listing.info.databases.last().ok_or("the stanza has no database")?;
         let listed = listing.info.backups.iter().filter(|backup| backup.database == database.id);
-        let samples: Vec<(Lsn, &str)> = listed.clone().filter_map(start_of).collect();
         let mut catalog = Self {
             version: database.version.clone(),
             system_id: database.system_id.clone(),
             backups: listed.filter_map(backup_set).collect(),
-            segment_size: SegmentSize::infer(&samples),
+            segment_size: database.segment_size,
             history_files: BTreeMap::new(),
             forks: BTreeMap::new(),
             began: BTreeMap::new(),
@@ -263,7 +262,7 @@ fn start_of(backup: &BackupInfo) -> Option<(Lsn, &str)> {
 }
 
 fn backup_set(backup: &BackupInfo) -> Option<BackupSet> {
-    let (start, segment) = start_of(backup).filter(|_| backup.is_usable())?;
+    let (start, segment) = start_of(backup).filter(|_| backup.is_usable)?;
     Some(BackupSet {
         label: backup.label.clone(),
         timeline: SegmentSize::DEFAULT.parse(segment)?.timeline,

@@ -3,8 +3,7 @@
 unit_property() { systemctl show --value -p "$1" "$unit"; }
 # Wait until the unit's start job disappears, which happens when the backup has finished.
 while systemctl list-jobs --no-legend "$unit" | grep -q start; do
-    (cd / && runuser -u postgres -- pgbackrest --output=json info) |
-        perl -e "$parse_info" | sed -n 's/^progress \(.*\)/\1 %/p'
+    backup_info progress
     sleep 2
 done
 [ "$(unit_property Result)" = success ] || {

@@ -1,21 +1,11 @@
-//! The backups of a stanza, as `templates/backup/info.pl` prints them. Only that program reads the output of
-//! `pgbackrest info`, so that commands, backup scripts and alerts agree on which backups are usable.
+//! The backups of a stanza, as the program `pgbackrest.info` describes them.
 
 use serde::Deserialize;
 
-use crate::base::builtin;
+use super::wal::SegmentSize;
 use crate::base::printed_command::{HACLUSTER, static_message};
-use crate::base::shell::quote;
 
-/// Returns the program as one shell word.
-pub(super) fn quoted_reader() -> String {
-    quote(builtin::template("backup/info.pl"))
-}
-
-/// Returns the command that turns the JSON of `pgbackrest info` into a [`StanzaInfo`].
-pub(super) fn reader_command() -> String {
-    format!("perl -e {} json", quoted_reader())
-}
+pub(super) const PROGRAM: &str = "pgbackrest.info";
 
 #[derive(Debug, Deserialize)]
 pub(super) struct StanzaInfo {
@@ -42,6 +32,7 @@ pub(super) struct DatabaseInfo {
     pub id: u32,
     pub version: String,
     pub system_id: String,
+    pub segment_size: SegmentSize,
 }
 
 #[derive(Debug, Deserialize)]
@@ -60,8 +51,8 @@ pub(super) struct BackupInfo {
     pub references: Vec<String>,
     /// Whether the backup found page checksum errors.
     pub is_damaged: bool,
-    /// Whether the backup's files failed verification.
-    is_corrupt: bool,
+    /// Whether the backup is neither damaged nor has failed verification.
+    pub is_usable: bool,
 }
 
 impl StanzaInfo {
@@ -77,11 +68,5 @@ impl StanzaInfo {
             }
         };
         Err(cause.to_owned())
-    }
-}
-
-impl BackupInfo {
-    pub(super) fn is_usable(&self) -> bool {
-        !self.is_damaged && !self.is_corrupt
     }
 }

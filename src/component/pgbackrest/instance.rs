@@ -3,18 +3,9 @@
 use serde::Serialize;
 use serde_json::json;
 
-use super::info;
-use crate::base::shell::quote;
-use crate::component::host_agent::{agent_command, python_modules};
+use crate::base::node_package;
 use crate::inventory::{Host, Inventory};
 
-/// The recovery agent's Python modules for reading the archive. Each module is listed after the
-/// modules that it imports.
-const READER: &[(&str, &str)] = python_modules!("agent": "instance", "archive", "damage");
-const SERVER: &[(&str, &str)] = python_modules!("agent": "copies", "server", "patroni");
-const SESSION: &[(&str, &str)] = python_modules!("agent": "masking", "export", "restore", "session");
-const HEALTH: &[(&str, &str)] = python_modules!("agent": "health");
-const TEMPORARY: &[(&str, &str)] = python_modules!("agent": "copies", "server", "temporary");
 const TIMESCALEDB: &str = "timescaledb";
 
 /// A PostgreSQL instance with backups. The serialized fields match the `Instance` class of the
@@ -81,33 +72,11 @@ impl Instance {
     /// Returns a script that starts the recovery agent, which serves requests from its standard
     /// input.
     pub(crate) fn session_script(&self) -> String {
-        format!("exec {}", self.agent(&[SERVER, SESSION].concat()))
+        format!("exec {}", node_package::command("pgbackrest.session", [&*json!(self).to_string()]))
     }
 
-    /// Returns a read-only script that reports whether the current timeline is restorable. The
-    /// script prints a report only on the primary.
-    pub(crate) fn health_script(&self) -> String {
-        let signal = quote(&format!("{}/standby.signal", self.data));
-        let agent = agent_command(&[READER, HEALTH].concat(), &quote(&json!(self).to_string()));
-        format!("cd /; [ -e {signal} ] || PARSE_INFO={} timeout 7 {agent} || :", info::quoted_reader())
+    /// Returns the query that reports whether the current timeline is restorable. Only a primary prints a report.
+    pub(crate) fn health_query(&self) -> String {
+        node_package::query("pgbackrest.health", [&*json!(self).to_string()])
     }
-
-    fn agent(&self, modules: &[(&str, &str)]) -> String {
-        agent(modules, &quote(&json!(self).to_string()))
-    }
-}
-
-/// The template function that returns the agent for a temporary instance. The shell variable `instance` must
-/// hold an [`Instance`] as JSON.
-pub(crate) fn temporary_instance_agent() -> String {
-    agent(TEMPORARY, "\"$instance\"")
-}
-
-/// Returns the modules with which another agent can control a server and its Patroni.
-pub(crate) fn server_modules() -> Vec<(&'static str, &'static str)> {
-    [READER, SERVER].concat()
-}
-
-fn agent(modules: &[(&str, &str)], fields: &str) -> String {
-    format!("env PARSE_INFO={} {}", info::quoted_reader(), agent_command(&[READER, modules].concat(), fields))
 }

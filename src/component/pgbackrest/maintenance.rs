@@ -25,11 +25,8 @@ pub(crate) fn start_backup_script(kind: &str) -> String {
 /// Returns a script that waits for the backup, prints its progress line by line, and fails if the
 /// backup fails.
 pub(crate) fn wait_for_backup_script(kind: &str) -> String {
-    let parser = super::info::quoted_reader();
-    format!(
-        "{SKIP_WITHOUT_BACKUPS}unit=pgbackrest-backup@{kind}.service parse_info={parser}\n{}",
-        include_str!("ends.sh")
-    )
+    let info = crate::base::node_package::shell_function("backup_info", super::info::PROGRAM);
+    format!("{SKIP_WITHOUT_BACKUPS}{info}unit=pgbackrest-backup@{kind}.service\n{}", include_str!("ends.sh"))
 }
 
 /// The result of verifying or expiring the backups of one stanza.

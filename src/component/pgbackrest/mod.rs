@@ -28,7 +28,7 @@ mod wal;
 pub(crate) use catalog::{Catalog, History};
 pub(crate) use damage::{Damage, damage_remedy};
 pub(crate) use drill::{archive_wal_script, corrupt_backup_script, rows_at_restore_point_script};
-pub(crate) use instance::{Instance, server_modules, temporary_instance_agent};
+pub(crate) use instance::Instance;
 pub(crate) use maintenance::{
     MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };

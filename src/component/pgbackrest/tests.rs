@@ -6,15 +6,19 @@ use serde_json::{Value, json};
 
 use super::ranges::{TimelineState, recoverable_ranges};
 use super::status::restorable::{Restorability, Verdict};
-use super::wal::SegmentSize;
 use super::*;
 
 const SEGMENT: u64 = 16 << 20;
 
 /// Returns what the nodes make of this output of `pgbackrest info`.
 pub(super) fn read_info(output: &str) -> String {
-    let script = format!("printf %s \"$0\" | {}", info::reader_command());
-    let read = std::process::Command::new("sh").args(["-c", &script, output]).output().unwrap();
+    let program = "import json, sys, hacluster_node.pgbackrest.info as i; print(json.dumps(i.parse_stanzas(sys.argv[1])[0]))";
+    let mut python = std::process::Command::new("python3");
+    let read = python
+        .args(["-Bc", program, output])
+        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/node"))
+        .output()
+        .unwrap();
     String::from_utf8(read.stdout).unwrap()
 }
 
@@ -265,13 +269,6 @@ fn status_requires_a_backup_in_the_current_history_and_all_wal_since() {
     assert_eq!(verdict(&catalog, id, 17), Verdict::Restorable("first".to_owned()));
     assert!(fails(verdict(&catalog, id, 19), &name(3, 17)));
     assert!(fails(verdict(&catalog, "7", 17), "hacluster restore latest"));
-    catalog["info"]["backups"][0]["is_corrupt"] = json!(true);
+    catalog["info"]["backups"][0]["is_usable"] = json!(false);
     assert!(fails(verdict(&catalog, id, 17), "no backup belongs to the history of this timeline"));
-}
-
-#[test]
-fn the_segment_size_follows_from_a_backup() {
-    let size = SegmentSize::infer(&[(Lsn(0x1_0C00_0028), "000000010000000100000003")]);
-    assert_eq!(size.start(1), Lsn(64 << 20));
-    assert_eq!(SegmentSize::infer(&[]), SegmentSize::DEFAULT);
 }

@@ -34,23 +34,11 @@ pub(crate) struct Segment {
 }
 
 /// The size of a cluster's WAL segments in bytes, which `initdb` fixes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 pub(crate) struct SegmentSize(u64);
 
 impl SegmentSize {
     pub(crate) const DEFAULT: Self = Self(16 << 20);
-
-    /// Infers the WAL segment size from `samples`, each of which pairs an LSN with the name of the
-    /// segment that contains it.
-    pub(crate) fn infer(samples: &[(Lsn, &str)]) -> Self {
-        let fits = |size: &Self| {
-            samples.iter().all(|(lsn, name)| {
-                size.parse(name).is_some_and(|segment| segment.number == size.number(*lsn))
-            })
-        };
-        let sizes = (20..=30).map(|shift| Self(1 << shift));
-        std::iter::once(Self::DEFAULT).chain(sizes).find(fits).unwrap_or(Self::DEFAULT)
-    }
 
     pub(crate) fn number(self, lsn: Lsn) -> u64 {
         lsn.0 / self.0

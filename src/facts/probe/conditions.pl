@@ -60,3 +60,9 @@ sub check_server {
     alarm 0;
     return $status;
 }
+
+# Succeeds if the directory of a path has an entry that starts with the path's name and the suffix.
+sub has_suffixed {
+    my ($directory, $name) = "$_[0]$_[1]" =~ m{(.*/)(.*)}s;
+    return (grep { index($_, $name) == 0 } names($directory)) ? 0 : 1;
+}

@@ -83,6 +83,7 @@ sub start_sections {
     my $scheduler = open(my $results, '-|') // die "cannot fork: $!\n";
     return $results if $scheduler;
     setpgrp;
+    start_python() if @::python;
     my @jobs = map { @$_[2 .. $#$_] } @sections;
     if (!eval { run_jobs(@jobs); 1 }) {
         end_job($_) for grep { $_->{pid} && !defined $_->{status} } @jobs;

@@ -3,16 +3,21 @@
 //! The program reads the host's basic facts itself. Everything that may wait for a service is a job, and the jobs run
 //! at the same time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::needs::Needs;
 use super::ownership::{package_defaults_command, removals_command};
 use super::task::{ProbeSection, SECTION_SECONDS, Task, perl_literal};
 use super::{host, lan};
+use crate::base::node_package;
 use crate::base::shell::quote;
 
-const JOB_LIBRARY: &str =
-    concat!(include_str!("jobs.pl"), include_str!("tasks.pl"), include_str!("conditions.pl"));
+const JOB_LIBRARY: &str = concat!(
+    include_str!("jobs.pl"),
+    include_str!("tasks.pl"),
+    include_str!("conditions.pl"),
+    include_str!("python.pl")
+);
 const SANDBOX: &str = include_str!("confine.pl");
 
 /// Returns the probe as a Perl program. The section markers contain `nonce`, so that no output from the host can be
@@ -24,12 +29,28 @@ pub fn probe_program(needs: &Needs, nonce: &str, seconds: u64) -> String {
         return settings + basic_facts;
     }
     let sandbox = if needs.confined.is_empty() { "" } else { SANDBOX };
+    let python = python_settings(needs, &sections);
     // The basic facts are printed first, so that truncated output cannot hide the pending restarts.
     format!(
         "{settings}sub extended {{ int $_[0] * $seconds / {SECTION_SECONDS} }}\n\
-         {JOB_LIBRARY}{sandbox}my $results = start_sections(\n{sections});\n\
+         {JOB_LIBRARY}{sandbox}{python}my $results = start_sections(\n{sections});\n\
          {basic_facts}alarm 0;\nprint <$results>;\nclose $results;\n"
     )
+}
+
+/// Returns the variables of `python.pl`, if a job runs a program of the node package.
+fn python_settings(needs: &Needs, sections: &str) -> String {
+    let module_of = |name| {
+        let module = needs.launchers.get(name).map_or(name, String::as_str);
+        node_package::has_module(module).then_some((name, module))
+    };
+    let modules: BTreeMap<&str, &str> = Task::programs_in(sections).filter_map(module_of).collect();
+    if modules.is_empty() {
+        return String::new();
+    }
+    let server = node_package::arguments("probe_server", modules.values().map(|module| (*module).to_owned()));
+    let names = modules.into_iter().flat_map(<[&str; 2]>::from);
+    format!("our %modules = {};\nour @python = {};\n", Task::call("", names), Task::call("", server))
 }
 
 /// Returns the probe as a POSIX sh script.

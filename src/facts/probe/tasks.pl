@@ -2,6 +2,7 @@
 
 # The shell handles a name that is not a program, such as a built-in. The time limits of curl grow with the probe's.
 sub execute {
+    return execute_in_python(@_) if $::modules{ $_[0] };
     @_ = map { $_ && $_[$_ - 1] eq '-m' ? $_[$_] =~ s/^\d+$/extended($&)/er : $_[$_] } 0 .. $#_ if $_[0] eq 'curl';
     system { $_[0] } @_;
     system 'sh', '-c', '"$@"', 'sh', @_ if $? == -1;
@@ -48,20 +49,22 @@ sub is_read_only {
     return %topmost && !grep { !/^ro\b/ } values %topmost;
 }
 
-# Prints the public key of a private key file, as DER in hex. hacluster's own P-256 keys contain it, which saves starting
+# Prints the public key of a private key file, as DER in hex. hacluster's own keys contain it, which saves starting
 # openssl. For a file that is not a private key, the output is empty.
 sub public_key {
     my ($path) = @_;
     return -e $path ? 1 : $missing if !-f $path;
     open my $file, '<', $path or return 1;
     read $file, my $pem, 1024;
-    my ($text) = $pem =~ m{\A-----BEGIN PRIVATE KEY-----\n([A-Za-z0-9+/\n]+)-----END PRIVATE KEY-----\n?\z};
+    my ($text) = $pem =~ m{\A-----BEGIN PRIVATE KEY-----\n([A-Za-z0-9+/\n]+)(?:=\n)?-----END PRIVATE KEY-----\n?\z};
     # perl-base has no Base64 module, but uuencoding differs only in its alphabet and a length prefix.
     $text =~ tr{A-Za-z0-9+/\n}{ -_}d;
     my $hex = unpack 'H*', join '', map { unpack 'u', chr(32 + length() * 3 / 4) . $_ } $text =~ /.{1,60}/g;
-    my $curve = '301306072a8648ce3d020106082a8648ce3d030107';
-    if ($hex =~ /^308187020100${curve}046d306b0201010420.{64}a144(034200.{130})$/) {
-        print "3059$curve$1";
+    my ($p256, $p384) = qw(301306072a8648ce3d020106082a8648ce3d030107 301006072a8648ce3d020106052b81040022);
+    if ($hex =~ /^308187020100${p256}046d306b0201010420.{64}a144(034200.{130})$/) {
+        print "3059$p256$1";
+    } elsif ($hex =~ /^3081b6020100${p384}04819e30819b0201010430.{96}a164(036200.{194})$/) {
+        print "3076$p384$1";
     } else {
         open my $der, '-|', qw(openssl pkey -passin pass: -pubout -outform DER -in), $path or return 1;
         print unpack 'H*', join '', <$der>;

@@ -13,6 +13,7 @@
 mod expansion;
 mod fill;
 mod group;
+mod launchers;
 mod monitoring;
 mod outputs;
 mod stores;
@@ -326,6 +327,7 @@ pub fn expand(
     Problems::check(problems)?;
     experimental_programs(playbooks, &work.resources.iter().collect::<Vec<_>>(), renderer)?;
     group::assign_declared_groups(&mut work, playbooks, hosts)?;
+    launchers::attach(&mut work.resources);
     work.resources.shrink_to_fit();
     follow_leader(&mut work.resources);
     propagate_confirmation(&mut work.resources);

@@ -14,6 +14,7 @@ use super::removable::absent_if_other_type;
 use super::{
     Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script,
 };
+use crate::base::node_package::{has_module, module_name};
 use crate::base::shell::{quote, words};
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::playbook::lint::Lint;
@@ -33,6 +34,9 @@ pub struct File {
     /// The literal content, for a file of a line or two.
     #[serde(default)]
     pub content: Option<String>,
+    /// The program of the node package that this file launches.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<String>,
     #[serde(default = "root")]
     pub owner: String,
     #[serde(default = "root")]
@@ -95,6 +99,7 @@ impl File {
             path: path.to_owned(),
             template: None,
             content: Some(content.to_owned()),
+            program: None,
             owner: root(),
             group: root(),
             mode: mode(),
@@ -110,6 +115,13 @@ impl File {
             text: None,
             changes_only_comments: false,
         }
+    }
+
+    /// If the file is a launcher, lets the probe run its program.
+    pub(crate) fn add_launcher(&self, needs: &mut Needs) {
+        needs
+            .launchers
+            .extend(self.program.as_deref().map(|program| (self.path.clone(), module_name(program))));
     }
 
     pub fn can_have_comments(&self) -> bool {
@@ -198,6 +210,7 @@ impl ResourceKind for File {
     fn add_needs(&self, needs: &mut Needs) {
         Ownership(&self.owner, &self.group).add_needs(needs);
         needs.add_file(&self.path);
+        self.add_launcher(needs);
     }
 
     fn desired_state(&self) -> Option<Fields> {
@@ -262,6 +275,15 @@ impl ResourceKind for File {
             .into_iter()
             .chain(owner_prerequisites(&self.owner, &self.group))
             .collect()
+    }
+
+    fn playbook_error(&self) -> Option<(&'static str, String, String)> {
+        let program = self.program.as_ref().filter(|program| !has_module(&module_name(program)))?;
+        Some((
+            "HAC-E082",
+            format!("hacluster has no program {program:?}"),
+            "install your own script with `template`".to_owned(),
+        ))
     }
 
     fn linted_content(&self) -> Option<(Lint, &Secret, Option<&str>)> {

@@ -34,6 +34,7 @@ mod resource_kind;
 mod package;
 pub mod paths;
 mod pending_action;
+mod programs;
 mod provenance;
 mod resolve;
 pub(crate) mod removable;
@@ -68,6 +69,7 @@ pub use live::{LiveQuery, LiveQueryFormat, describe_differences};
 pub use orphan::{Orphan, OrphanAction};
 pub use package::Package;
 pub use pending_action::{PendingAction, RestartReason, ServiceAction};
+pub use programs::Programs;
 pub use removable::{Removable, RemovalPolicy, RemovalStage};
 pub use resolve::{ResolveError, Resolver};
 pub use resource_kind::{BundleFile, Prerequisite, ResourceKind};
@@ -103,6 +105,7 @@ macro_rules! each_kind {
             unit Unit: $crate::playbook::resource::Unit,
             certificate Certificate: $crate::playbook::resource::Certificate,
             cluster_files ClusterFiles: $crate::playbook::resource::ClusterFiles,
+            programs Programs: $crate::playbook::resource::Programs,
             command Command: $crate::playbook::resource::Command,
             assert Assert: $crate::playbook::resource::Assert,
             wait Wait: $crate::playbook::resource::Wait,

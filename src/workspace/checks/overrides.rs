@@ -28,6 +28,35 @@ fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
     playbooks.chain(templates).filter_map(error).collect()
 }
 
+/// Returns an error for each template that would have replaced a part of the node package, and is now ignored.
+fn copies_of_programs(workspace: &Workspace) -> Vec<Problem> {
+    let is_program = |name: &str| {
+        let (directory, file) = name.split_once('/').unwrap_or_default();
+        let is_built_in = directory == "python"
+            || builtin::templates().keys().any(|own| own.split('/').next() == Some(directory));
+        let scripts =
+            ["backup.sh", "beside.sh", "info.pl", "parse_info.sh", "retention.sh", "tell.sh", "test.sh"];
+        let file = file.trim_end_matches(".j2");
+        is_built_in
+            && (file.rsplit('.').next() == Some("py")
+                || file.starts_with("embed_")
+                || (directory == "backup" && scripts.contains(&file)))
+    };
+    let is_used = |name: &str| {
+        workspace
+            .playbooks
+            .iter()
+            .flat_map(|one| one.patches.iter().chain([&one.source]))
+            .any(|file| file.text.contains(name))
+    };
+    let error = |(name, source)| {
+        let message = format!("{name} is now part of the node package, which templates cannot replace");
+        Problem::error(source, "HAC-E152", 0..0, message)
+            .help("delete this file; to run your own script, install it with a step of your own")
+    };
+    workspace.renderer.overrides().filter(|(name, _)| is_program(name) && !is_used(name)).map(error).collect()
+}
+
 /// Fails if the user's overrides are outdated, or drop a file that another file needs.
 ///
 /// Only commands that roll out configuration call this, so that `status`, `switchover` and `restore` work
@@ -43,7 +72,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
 
 /// Returns the errors that the user's overrides cause.
 pub(crate) fn errors(workspace: &Workspace) -> Vec<Problem> {
-    [outdated_copies(workspace), missing_files(workspace)].concat()
+    [outdated_copies(workspace), copies_of_programs(workspace), missing_files(workspace)].concat()
 }
 
 /// Returns an error for each file that is missing because of an override. A file is missing if a rendered

@@ -5,18 +5,18 @@ import os
 import unittest
 from pathlib import Path
 
-from store import NODE, REPOSITORY, ROOT, Store, delete, run
+from store import NODE, PROGRAM, REPOSITORY, ROOT, Store, delete, run
 
 
 class Case(unittest.TestCase):
-    modules = "HACLUSTER_DATA"
+    program = PROGRAM
 
     def setUp(self):
         self.store = Store(["n1"], ["db", "media"])
         self.store.replace_disk("media")
-        self.store.modules = os.environ[self.modules]
+        self.store.program = self.program
         self.back_up("n1")
-        self.store.modules = os.environ["HACLUSTER_DATA"]
+        self.store.program = PROGRAM
 
     def back_up(self, node):
         self.store.select(node)
@@ -26,7 +26,7 @@ class Case(unittest.TestCase):
 
 
 class Released(Case):
-    modules = "HACLUSTER_RELEASED_DATA"
+    program = (f"{os.environ.get('HACLUSTER_RELEASED_DATA')}/hacluster_data.py",)
 
     def test_its_state_and_its_backups_are_used(self):
         self.store.require("guard")
@@ -64,7 +64,12 @@ class Current(Case):
     def test_a_lost_repository_differs_from_an_unreachable_one(self):
         delete(REPOSITORY)
         self.assertTrue(json.loads(self.store.require("report"))["has_lost_backups"])
-        self.store.settings["repository"] = {"url": "rest:http://127.0.0.1:1/", "options": [], "cipher": "x"}
+        self.store.settings["repository"] = {
+            "url": "rest:http://127.0.0.1:1/",
+            "options": [],
+            "cipher": "x",
+            "password": "p",
+        }
         self.assertFalse(json.loads(self.store.require("report"))["has_lost_backups"])
 
     def test_a_path_is_skipped_only_on_request(self):

@@ -3,7 +3,6 @@
 import os
 import pwd
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -11,20 +10,17 @@ from types import SimpleNamespace
 from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[3]
-PACKAGES = ["", "pgbackrest", "inspection", "postgres/operations/import", "postgres/operations/upgrade"]
-sys.path += [f"{ROOT}/templates/python", *(f"{ROOT}/src/component/{name}" for name in PACKAGES)]
 
 # This machine need not have the user postgres.
 with mock.patch("pwd.getpwnam", return_value=pwd.getpwuid(0)):
-    from inspector.checks import SESSIONS
-    from upgrade_agent.definitions import database_definitions
-
-    from agent.export import MaskedExport
-    from host_agent.process import AgentError
-    from import_agent import object_kinds
-    from import_agent.catalog import Contents
-    from import_agent.database import Session
-    from import_agent.findings import Findings
+    from hacluster_node.host_agent.process import AgentError
+    from hacluster_node.import_agent import object_kinds
+    from hacluster_node.import_agent.catalog import Contents
+    from hacluster_node.import_agent.database import Session
+    from hacluster_node.import_agent.findings import Findings
+    from hacluster_node.inspector.checks import SESSIONS
+    from hacluster_node.pgbackrest.export import MaskedExport
+    from hacluster_node.upgrade_agent.definitions import database_definitions
 
 
 def run(*command, **options):

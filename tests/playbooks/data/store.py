@@ -1,6 +1,6 @@
 """Runs the real hacluster-data with real restic for several nodes, in a private mount namespace.
 
-HACLUSTER_DATA names the directory of the rendered modules. Each node has its own directory, which is at
+Each node has its own directory, which is at
 /mnt/node while the node is selected. A stand-in for systemctl reports that no unit runs.
 """
 
@@ -13,6 +13,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+PROGRAM = ("-m", "hacluster_node.data_backup.main")
 ROOT = Path("/mnt")
 NODE, REPOSITORY = ROOT / "node", ROOT / "repository"
 SYSTEMCTL = "#!/bin/sh\ncase $* in *User,Group*) cat /mnt/account ;; esac\n"
@@ -71,7 +72,7 @@ class Store:
             delete(directory)
         (ROOT / "account").write_text("")
         self.nodes, self.paths, self.node, self.settings = nodes, paths, None, {}
-        self.modules = os.environ["HACLUSTER_DATA"]
+        self.program = PROGRAM
         self.replace_repository()
         self.select(nodes[0])
 
@@ -111,8 +112,10 @@ class Store:
         settings |= {"paths": [str(NODE / path) for path in self.paths], "schedule": "daily", "test_schedule": "daily"}
         settings |= {"retention_days": 0, "repository": {"url": str(REPOSITORY), "options": [], "cipher": "x"}}
         Path("/etc/hacluster/data/shop.json").write_text(json.dumps(settings | self.settings))
-        program = ["/usr/bin/python3", "-S", f"{self.modules}/hacluster_data.py", command, "shop", *arguments]
-        result = subprocess.run(program, capture_output=True, text=True, env={"PATH": f"{ROOT}:{os.defpath}"})
+        program = ["/usr/bin/python3", "-BS", *self.program, command, "shop", *arguments]
+        result = subprocess.run(
+            program, capture_output=True, text=True, env=os.environ | {"PATH": f"{ROOT}:{os.defpath}"}
+        )
         self.output = result.stdout + result.stderr
         assert "Traceback" not in self.output, self.output
         return result.returncode == 0

@@ -10,8 +10,8 @@ from pathlib import Path
 import servers
 
 HERE = Path(__file__).parent
-sys.path[:0] = [str(HERE.parents[2] / "templates" / name) for name in ("edge", "python")]
-edge = importlib.import_module("hacluster_edge")
+sys.path.insert(0, str(Path(__file__).parents[3] / "node"))
+edge = importlib.import_module("hacluster_node.edge.main")
 ENDS_WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]
 
 

@@ -4,13 +4,9 @@
 //! that Raft can distinguish, and checks that split brain is impossible.
 
 use std::collections::HashSet;
-use std::fs;
 use std::process::Command;
 
 use hacluster::base::quorum::{majority, would_removal_increase_margin};
-use hacluster::inventory;
-
-use super::super::Cluster;
 
 /// The state of one member. Sets of members are bit masks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -166,36 +162,22 @@ fn eviction_never_causes_split_brain() {
     assert!(RaftModel::<4>::new(|all| all / 2).explore().is_err());
 }
 
-/// Runs Python code with the keeper script importable as `keeper`, and returns its output.
-fn run_with_keeper(code: &str) -> String {
-    let dir = tempfile::tempdir().unwrap();
-    let text = include_str!("../../../inventories/lab.toml");
-    let text = text.replace("[etcd]", "[etcd]\nlast_man_standing = true");
-    let script = Cluster::from_inventory(inventory::parse("lab.toml", text.as_bytes()).unwrap())
-        .file_text("node1/file:/usr/local/sbin/etcd-keeper");
-    fs::write(dir.path().join("keeper.py"), script.replace("/run/hacluster/", "")).unwrap();
-    let output = Command::new("python3").args(["-c", code]).current_dir(dir.path()).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
-#[test]
-fn the_keeper_lock_is_not_accessible_to_other_users() {
-    let code = "import keeper, os; os.umask(0o022); keeper.alone(); print(oct(os.stat('lock').st_mode))";
-    assert_eq!(run_with_keeper(code), "0o100600\n");
-}
-
 /// The script must evict members in exactly the situations that `explain faults` assumes.
 #[test]
 fn the_keeper_evicts_only_if_fault_tolerance_improves() {
-    let code = "import keeper
+    let code = "from hacluster_node.etcd import keeper
 for voters in range(1, 8):
     for alive in range(voters + 1):
-        print(len(keeper.useless(set(range(voters)), set(range(alive)))))";
+        print(len(keeper.voters_to_evict(set(range(voters)), set(range(alive)))))";
     let expected = |(voters, alive): (usize, usize)| {
         if would_removal_increase_margin(alive, voters) { voters - alive } else { 0 }
     };
     let all = (1..8).flat_map(|voters| (0..=voters).map(move |alive| (voters, alive)));
     let expected: String = all.map(|one| format!("{}\n", expected(one))).collect();
-    assert_eq!(run_with_keeper(code), expected);
+    let output = Command::new("python3")
+        .args(["-Bc", code])
+        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/node"))
+        .output()
+        .unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
 }

@@ -11,9 +11,9 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from socketserver import ThreadingUnixStreamServer
 
-from nomad_api import get, put, request, wait_until
+from hacluster_node.nomad.api import get, put, request, wait_until
 
-NOMAD = ["python3", "-B", "/usr/local/lib/hacluster-nomad/hacluster_nomad.py"]
+NOMAD = ["python3", "-Bm", "hacluster_node.nomad.main"]
 CONSUL = "/usr/local/sbin/hacluster-consul"
 ENVIRONMENT = Path("/run/environment")
 pull_logins = []

@@ -41,24 +41,3 @@ fn the_model_loses_a_commit_without_any_one_safeguard() {
         assert!(report.contains("assertion violated (((promoted=="), "{safeguard}: {report}");
     }
 }
-
-fn run_python_tests(name: &str) {
-    let script = format!("ip link set lo up && python3 -B tests/playbooks/patroni/{name}.py");
-    let output = Command::new("unshare")
-        .args(["-rn", "sh", "-c", &script])
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .env("PYTHONPATH", "templates/python:templates/patroni:templates/commit_check")
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-}
-
-#[test]
-fn the_agent_and_the_hook_pass_their_tests() {
-    run_python_tests("fast_failover");
-}
-
-#[test]
-fn the_commit_check_passes_its_tests() {
-    run_python_tests("commit_decisions");
-}

@@ -36,10 +36,13 @@ impl Nas {
         let text = text.replace("[backup]\nenabled = false", &format!("[backup]\n{backup}"));
         let cluster =
             Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
-        for name in ["snapshots", "snapshots.json"] {
-            let text = cluster.file_text(&format!("truenas/file:/mnt/tank/hacluster/{name}"));
-            fs::write(self.path(name), text).unwrap();
-        }
+        fs::write(
+            self.path("snapshots.json"),
+            cluster.file_text("truenas/file:/mnt/tank/hacluster/snapshots.json"),
+        )
+        .unwrap();
+        fs::write(self.path("snapshots"), crate::playbooks::programs::checkout_launcher("truenas.snapshots"))
+            .unwrap();
     }
 
     fn command(&self, program: &str) -> Command {
@@ -56,7 +59,12 @@ impl Nas {
     }
 
     fn run(&self, subject: &str, action: &str) -> Output {
-        self.command("python3").arg(self.path("snapshots")).args([subject, action]).output().unwrap()
+        self.command("python3")
+            .arg("-B")
+            .arg(self.path("snapshots"))
+            .args([subject, action])
+            .output()
+            .unwrap()
     }
 
     fn assert_converges(&self, subject: &str) {

@@ -6,14 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
-use crate::base::shell::quote;
 use crate::exec::probe_all;
+use crate::facts::services::docker::has_image_task;
+use crate::facts::task::Task;
 use crate::facts::{Facts, Needs};
 use crate::inventory::Host;
 use crate::inventory::product::app::DockerApp;
 use crate::plan::ObservedState;
-use crate::project::cluster::Cluster;
 use crate::secrets::secret::Secret;
 use crate::transport::Prober;
 use crate::workspace::Workspace;
@@ -66,34 +67,61 @@ fn is_digest(text: &str) -> bool {
         .is_some_and(|hex| hex.len() == 64 && hex.bytes().all(|c| c.is_ascii_hexdigit()))
 }
 
-pub(crate) fn add_needs(cluster: &Cluster, needs: &mut BTreeMap<String, Needs>) {
-    let apps = DockerApp::standalone(&cluster.inventory);
-    for host in cluster.hosts.iter().filter(|host| apps.iter().any(|app| app.runs_on(host))) {
-        needs.entry(host.name.clone()).or_default().services.images = true;
+/// Lists the images, and looks each tag up from the first node of its application, if that node has the image.
+pub(crate) fn add_needs(workspace: &Workspace, needs: &mut BTreeMap<String, Needs>) {
+    for app in DockerApp::standalone(&workspace.inventory) {
+        let image = app.table.text("image");
+        for (index, host) in workspace.hosts.iter().filter(|host| app.runs_on(host)).enumerate() {
+            let needs = needs.entry(host.name.clone()).or_default();
+            needs.services.images = true;
+            if index == 0 && !app.is_built() {
+                let query = add_query(workspace, &app, needs);
+                needs.add_task(
+                    query.clone(),
+                    has_image_task(image).without_output().and(&Task::shell(&query)),
+                );
+            }
+        }
     }
 }
 
-/// Returns the digest that the application's tag has in its registry, as `host` sees it.
-pub(crate) async fn resolve(
-    workspace: &Workspace,
-    app: &DockerApp<'_>,
-    host: &str,
-    probers: &BTreeMap<String, Prober>,
-) -> Result<String, String> {
+fn query_of(app: &DockerApp<'_>) -> String {
+    node_package::query("app.resolve_tag", [tagged(app.table.text("image"))])
+}
+
+fn add_query(workspace: &Workspace, app: &DockerApp<'_>, needs: &mut Needs) -> String {
     let name = app.table.text("registry_password").trim_start_matches("secret://");
     let password = workspace.secrets.as_ref().and_then(|secrets| secrets.get(name));
     let login = password.map_or_else(
         || json!({}),
         |password| json!({ "username": app.table.text("registry_username"), "password": password.expose() }),
     );
-    let input = json!({ "image": tagged(app.table.text("image")), "login": login, "proxy": workspace.inventory.network.proxy });
-    let (query, mut needs) =
-        (format!("python3 -c {}", quote(include_str!("resolve_tag.py"))), Needs::default());
-    needs.add_query_with_input(query.clone(), Secret::new(input.to_string()));
-    let probed = probe_all(probers, &needs.on(&[host]), &()).await;
-    let output = probed.ok.get(host).and_then(|facts| facts.query_outputs.get(&query)?.present());
-    let output = output.map_or("the query failed", |output| output.trim());
-    if is_digest(output) { Ok(output.to_owned()) } else { Err(output.to_owned()) }
+    let input = json!({ "login": login, "proxy": workspace.inventory.network.proxy });
+    needs.add_query_with_input(query_of(app), Secret::new(input.to_string()));
+    query_of(app)
+}
+
+/// Returns the digest that the application's tag has in its registry. Unless `facts` have it, `host` looks it up.
+pub(crate) async fn resolve(
+    workspace: &Workspace,
+    app: &DockerApp<'_>,
+    facts: &BTreeMap<String, Facts>,
+    host: &str,
+    probers: &BTreeMap<String, Prober>,
+) -> Result<String, String> {
+    let response = |facts: &BTreeMap<String, Facts>| {
+        facts
+            .values()
+            .find_map(|facts| Some(facts.query_outputs.get(&query_of(app))?.present()?.trim().to_owned()))
+    };
+    let mut output = response(facts);
+    if output.is_none() {
+        let mut needs = Needs::default();
+        add_query(workspace, app, &mut needs);
+        output = response(&probe_all(probers, &needs.on(&[host]), &()).await.ok);
+    }
+    let output = output.unwrap_or_else(|| "the query failed".to_owned());
+    if is_digest(&output) { Ok(output) } else { Err(output) }
 }
 
 /// Returns the plan's warnings about tags.
@@ -107,7 +135,8 @@ pub(crate) async fn warnings(
     apps.retain(|app| !workspace.is_destroying && seen.insert(app.table.text("image")));
     let states: Vec<TagState> =
         apps.iter().map(|app| TagState::read(app, &workspace.hosts, &observed.facts)).collect();
-    let checks = apps.iter().zip(&states).map(|(app, state)| warning(workspace, app, state, probers));
+    let checks =
+        apps.iter().zip(&states).map(|(app, state)| warning(workspace, app, state, observed, probers));
     futures_util::future::join_all(checks).await.into_iter().flatten().collect()
 }
 
@@ -115,6 +144,7 @@ async fn warning(
     workspace: &Workspace,
     app: &DockerApp<'_>,
     state: &TagState,
+    observed: &ObservedState,
     probers: &BTreeMap<String, Prober>,
 ) -> Option<String> {
     let (name, image) = (app.name(), app.table.text("image"));
@@ -132,7 +162,7 @@ async fn warning(
         Some(_) => return None,
         None => &state.digests.first().filter(|_| !app.is_built())?.1,
     };
-    match resolve(workspace, app, host, probers).await {
+    match resolve(workspace, app, &observed.facts, host, probers).await {
         Ok(digest) if pinned.map_or_else(|| state.has(&digest), |pinned| pinned == digest) => None,
         Ok(digest) => Some(format!(
             "Warning: {tag} has moved to {} in its registry, but the nodes keep their build. {deploy} releases the new one",

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
+use crate::base::node_package;
 use crate::base::shell::quote;
 use crate::component::dr::facts::{RegionState, probe_script};
 use crate::connection::{checkout, connect};
@@ -114,12 +115,19 @@ impl<'a> Region<'a> {
             .map_err(|failure| failure.hint(format!("run {}", self.command("apply"))))
     }
 
-    /// Runs an action of `templates/dr/region.py`, on the leader if there is one, and returns its output.
+    /// Runs an action of the program `patroni.region`, on the leader if there is one, and returns its output.
     pub(crate) async fn act(&self, action: &str) -> Result<String, Failure> {
         let host = self.patroni_host.as_ref().ok_or_else(|| {
             Failure::new(Reason::Host, format!("no Patroni member of region {} responds", self.name()))
         })?;
-        self.run(host, &format!("cd / && runuser -u postgres -- {PROGRAM} {action}")).await
+        self.run(
+            host,
+            &format!(
+                "cd / && runuser -u postgres -- {} {action}",
+                node_package::command("patroni.region", [])
+            ),
+        )
+        .await
     }
 
     /// Starts a full backup if the region has backups, because its repository lacks the WAL of other regions.

@@ -1,15 +1,13 @@
 //! The scripts that replace an existing Patroni with hacluster's while PostgreSQL keeps running.
 
-use data_encoding::BASE64;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::discovery::RUNNING;
+use crate::base::node_package;
+use crate::base::shell::quote;
 use crate::component::postgres::psql::psql_script;
 use crate::facts::services::postgres::PostgresServer;
 use crate::playbook::resource::Script;
-
-const ADOPT: &str = include_str!("adopt.py");
 
 /// Whether the Patroni on a host was set up by hacluster or by someone else.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -34,10 +32,7 @@ pub(crate) struct AdoptionState {
 /// Returns a script that calls the named function of `adopt.py`. `params` may contain secrets, so
 /// it is passed on standard input instead of the command line.
 fn python_call(name: &str, params: &Value) -> String {
-    let encoded = BASE64.encode(params.to_string().as_bytes());
-    format!(
-        "python3 - <<'ADOPT'\n{RUNNING}{ADOPT}\n\n{name}(json.loads(base64.b64decode(\"{encoded}\")))\nADOPT"
-    )
+    format!("printf %s {} | {}", quote(&params.to_string()), node_package::command("patroni.adopt", [name]))
 }
 
 /// Returns a script that prints the host's `AdoptionState` as JSON.
@@ -93,22 +88,4 @@ pub(crate) fn create_roles_script(server: &PostgresServer, roles: &[(&str, Strin
     let functions =
         functions.map(|name| format!("GRANT EXECUTE ON FUNCTION pg_catalog.{name} TO rewind_user;\n"));
     psql_script(server, "postgres", &roles.iter().map(role).chain(functions).collect::<String>())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn scripts_with_parameters_are_valid_python() {
-        let is_valid_python = |script: &str| {
-            let text = script.strip_prefix("python3 - <<'ADOPT'\n").unwrap().strip_suffix("\nADOPT").unwrap();
-            let parse = ["-c", "import ast, sys; ast.parse(sys.argv[1])", text];
-            std::process::Command::new("python3").args(parse).status().unwrap().success()
-        };
-        assert!(
-            is_valid_python(&detach_script(5432))
-                && is_valid_python(&seed_script(5432, &json!({ "scope": "it's" }), &Value::Null))
-        );
-    }
 }

@@ -1,11 +1,10 @@
 //! The scripts with which `hacluster drill` injects faults and observes their effect. Every fault
 //! ends without intervention.
 
+use crate::base::node_package;
 use crate::base::shell::quote;
 use crate::component::patroni::mount_guard;
 use crate::inventory::Cidr;
-
-const WITNESS: &str = include_str!("witness.py");
 
 /// The SQL that creates the table that a drill's test clients (witnesses) write to, in the
 /// `postgres` database.
@@ -19,7 +18,7 @@ pub(crate) const READ_AND_DROP_TABLE_SQL: &str =
 /// Returns the script that runs a witness, a client that keeps writing to `target`. `target` is a
 /// connection string without a password.
 pub(crate) fn witness_script(target: &str) -> String {
-    format!("exec python3 - {} <<'WITNESS'\n{WITNESS}\nWITNESS\n", quote(target))
+    format!("exec {}", node_package::command("patroni.witness", [target]))
 }
 
 /// Returns a command that runs a statement as the superuser on the local server.

@@ -11,9 +11,10 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
-use crate::component::pgbackrest::info::{StanzaInfo, reader_command};
+use crate::component::pgbackrest::info::{self, StanzaInfo};
 use crate::connection::connect;
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
@@ -56,9 +57,11 @@ impl Repository<'_> {
         let unusable = |cause: String| {
             copy_error(cause).hint(format!("check the repository with `{HACLUSTER} backup list`"))
         };
-        let info: StanzaInfo = self.query(&format!("info | {}", reader_command())).await?;
+        let show = node_package::command(info::PROGRAM, ["show", stanza]);
+        let output = self.link.run_checked(&show, FILE_TIMEOUT).await.map_err(copy_error)?;
+        let info: StanzaInfo = serde_json::from_str(&output).map_err(copy_error)?;
         let info = info.readable().map_err(unusable)?;
-        let mut usable = info.backups.iter().rev().filter(|backup| backup.is_usable());
+        let mut usable = info.backups.iter().rev().filter(|backup| backup.is_usable);
         let newest = usable.find_map(|backup| Some((backup, backup.first_wal.as_ref()?)));
         let (newest, first_wal) = newest.ok_or_else(|| unusable("there is no usable backup".to_owned()))?;
         let mut files =

@@ -1,6 +1,6 @@
 //! Tests whether a node could use the repository. A replica otherwise first tries that when it is promoted.
 
-use super::STATUS_COMMAND;
+use super::STATUS_QUERY;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::pgbackrest::operations::repository::repository_host;
@@ -18,8 +18,7 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
 
 /// Returns the hosts whose test timed out, unless the repository is already reported as unreachable or stopped.
 pub(crate) fn unexplained_timeouts<'a>(cluster: &StatusContext<'a>) -> Vec<&'a str> {
-    let mut reports =
-        cluster.hosts.iter().filter_map(|host| cluster.query_output(&host.name, STATUS_COMMAND));
+    let mut reports = cluster.hosts.iter().filter_map(|host| cluster.query_output(&host.name, STATUS_QUERY));
     let is_unreachable =
         reports.any(|report| report.contains("cannot be read: the repository is unreachable"));
     if is_unreachable || is_server_stopped(cluster) {

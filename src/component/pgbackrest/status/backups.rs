@@ -5,18 +5,15 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
 use crate::component::pgbackrest::catalog::Catalog;
-use crate::component::pgbackrest::info::{BackupInfo, StanzaInfo, reader_command};
+use crate::component::pgbackrest::info::{self, BackupInfo, StanzaInfo};
 use crate::component::pgbackrest::instance::Instance;
 use crate::component::pgbackrest::ranges::{Range, TimelineState, recoverable_ranges};
 use crate::component::pgbackrest::target_time::format_time;
 use crate::report::size::format_bytes;
 use crate::report::table::format_table;
-
-/// The seconds within which pgBackRest must list the backups, which is less than the probe's timeout.
-const INFO_SECONDS: u32 = 9;
-const TIMED_OUT: &str = "timed out";
 
 /// One backup in the repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -77,21 +74,12 @@ impl Backups {
     /// Returns the command whose output [`Self::parse`] reads. It names the stanza, because pgBackRest's
     /// TLS server denies any other request.
     pub(crate) fn query(instance: &Instance) -> String {
-        format!(
-            "cd / && info=$(runuser -u postgres -- timeout {INFO_SECONDS} pgbackrest --stanza={} --io-timeout=5 \
-             --output=json info) || {{ status=$?; [ $status = 124 ] || exit $status; echo {TIMED_OUT}; exit 0; }}\n\
-             printf %s \"$info\" | {} || :",
-            instance.stanza,
-            reader_command()
-        )
+        node_package::query(info::PROGRAM, ["show", &instance.stanza])
     }
 
     pub(crate) fn parse(text: &str, component: Option<&str>) -> Result<Self, String> {
-        if text.trim_end().ends_with(TIMED_OUT) {
-            return Err(format!("no response within {INFO_SECONDS} s"));
-        }
-        let info: StanzaInfo = serde_json::from_str(text)
-            .map_err(|_| "pgBackRest cannot read the repository: check the passphrase".to_owned())?;
+        let info: StanzaInfo =
+            serde_json::from_str(text).map_err(|error| format!("unexpected response: {error}"))?;
         let StanzaInfo { backups, progress, .. } = info.readable()?;
         let unusable = |entry: &BackupInfo| {
             let defect = if entry.is_damaged { Defect::Damaged } else { Defect::Corrupt };
@@ -99,8 +87,8 @@ impl Backups {
         };
         Ok(Self {
             of: component.map(str::to_owned),
-            rows: backups.iter().filter(|entry| entry.is_usable()).map(Backup::from).collect(),
-            unusable: backups.iter().filter(|entry| !entry.is_usable()).map(unusable).collect(),
+            rows: backups.iter().filter(|entry| entry.is_usable).map(Backup::from).collect(),
+            unusable: backups.iter().filter(|entry| !entry.is_usable).map(unusable).collect(),
             damaged_label: backups
                 .last()
                 .filter(|newest| newest.is_damaged)
@@ -252,8 +240,8 @@ mod tests {
                 "[HostConnectError] refused",
             ),
             (with_status(r#""code":1"#), "the repository is empty; `hacluster apply` sets it up"),
-            (read_info("\u{1}"), "pgBackRest cannot read the repository: check the passphrase"),
-            ("terminated on signal\ntimed out\n".to_owned(), "no response within 9 s"),
+            (read_info("\u{1}"), "the passphrase may be wrong"),
+            (read_info(""), "the repository is unreachable"),
         ];
         for (text, error) in cases {
             assert_eq!(Backups::parse(&text, None).unwrap_err(), error);

@@ -1,6 +1,5 @@
 //! The backup section of `status`: the age of the newest backup, the last restore test, and whether
-//! the current timeline is restorable. A script that `[backup]` installs decides when a backup is
-//! overdue.
+//! the current timeline is restorable. The program `pgbackrest.status` decides when a backup is overdue.
 
 pub(crate) mod access;
 pub(crate) mod backups;
@@ -14,28 +13,72 @@ use serde_json::{Value, json};
 use self::restorable::{Restorability, Verdict};
 use super::damage::{Damage, damage_remedy};
 use super::instance::Instance;
+use crate::base::node_package;
+use crate::facts::task::Task;
 use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 use crate::report::text::describe_age;
 
-/// Ends before the probe's own timeout, which would discard the problems that the script has already printed.
-const STATUS_COMMAND: &str =
-    "[ ! -x /etc/pgbackrest/tell ] || timeout 9 /etc/pgbackrest/tell || echo incomplete";
+const STATUS_QUERY: &str = "the state of the backups";
 
 pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
-    if host.has("backup") {
-        needs.queries.insert(STATUS_COMMAND.to_owned());
-        let instances = Instance::all(inventory).into_iter().filter(|instance| instance.runs_on(host));
-        needs.queries.extend(instances.map(|instance| instance.health_script()));
+    if !host.has("backup") || !inventory.has_built_in("backup") {
+        return;
     }
+    let instances = Instance::all(inventory);
+    let is_standby =
+        |instance: &Instance| Task::file_test("-e", &format!("{}/standby.signal", instance.data));
+    for instance in instances.iter().filter(|instance| instance.runs_on(host)) {
+        let query = instance.health_query();
+        needs.add_task(query.clone(), is_standby(instance).or(&Task::shell(&query)));
+    }
+    let settings = status_settings(inventory, host, &instances);
+    let mut task = Task::shell(&node_package::query("pgbackrest.status", [&*settings.to_string()]));
+    // A plain standby has nothing to report, unless a restore has kept its earlier data.
+    if settings["tests"] == json!({}) && settings["is_repository_host"] == false && !host.has("timescaledb") {
+        task = is_standby(&instances[0])
+            .and(&Task::call("has_suffixed", [&*instances[0].data, ".before-"]).negated())
+            .or(&task);
+    }
+    needs.add_task(
+        STATUS_QUERY.to_owned(),
+        Task::file_test("!-e", "/etc/pgbackrest/pgbackrest.conf").or(&task),
+    );
+}
+
+/// Returns the argument of `pgbackrest.status`. The node's own settings may be those of an earlier release.
+fn status_settings(inventory: &Inventory, host: &Host, instances: &[Instance]) -> Value {
+    let context = inventory.context();
+    let (backup, computed) = (&context["backup"], &context["computed"]);
+    let is_repository_host = backup["repository"] == "tls" && backup["host"] == host.name;
+    let takes_backups = is_repository_host || (backup["repository"] != "tls" && host.has("patroni"));
+    let is_tested = |one: &&Instance| {
+        backup["restore_tests"] == true
+            && one.runs_on(host)
+            && (one.component().is_some() || computed["restore_test_node"] == host.name)
+    };
+    let tests: BTreeMap<_, _> = instances
+        .iter()
+        .filter(is_tested)
+        .map(|one| (one.component().unwrap_or("cluster"), &one.stanza))
+        .collect();
+    let members = computed["with"]["patroni"].as_array().into_iter().flatten();
+    json!({
+        "node": host.name, "cluster": instances[0].stanza, "data": host.has("patroni").then_some(&instances[0].data),
+        "is_repository_host": is_repository_host, "takes_backups": takes_backups, "tests": tests,
+        "timescaledb_marker": instances.get(1).filter(|one| is_repository_host || one.runs_on(host)).map(|_| "/var/lib/pgbackrest/begun-timescaledb-*"),
+        "rest_port": inventory.postgres.rest_port, "has_regions": computed["regions"].as_array().is_some_and(|all| !all.is_empty()),
+        "members": members.map(|member| json!({ "address": member["address"] })).collect::<Vec<_>>(),
+        "backup_schedule": backup["differential"], "test_schedule": backup["test"],
+    })
 }
 
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let (mut section, mut newest) = (StatusSection::default(), Vec::new());
     let mut damaged = BTreeMap::new();
     for host in cluster.hosts_with_role("backup") {
-        let output = cluster.facts.get(&host.name).and_then(|facts| facts.query_outputs.get(STATUS_COMMAND));
+        let output = cluster.facts.get(&host.name).and_then(|facts| facts.query_outputs.get(STATUS_QUERY));
         let text = output.and_then(Fact::present).map_or("", String::as_str);
         text.lines().for_each(|line| add_status_line(line, cluster.view.now, &mut section, &mut newest));
         damaged.extend(text.lines().filter_map(parse_damage));
@@ -74,7 +117,7 @@ fn add_restorability(
     instance: &Instance,
     section: &mut StatusSection,
 ) -> Option<Damage> {
-    let (script, name) = (instance.health_script(), &instance.stanza);
+    let (script, name) = (instance.health_query(), &instance.stanza);
     let mut reports = cluster.facts.values().filter_map(|facts| facts.query_outputs.get(&script)?.present());
     let Some(found) = reports.find_map(|report| Restorability::assess(instance, report)) else {
         // No host reported whether the instance is restorable. `status` shows the cause, such as a missing
@@ -146,17 +189,6 @@ fn push_value(section: &mut StatusSection, list: &'static str, value: Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_hanging_repository_does_not_hide_earlier_problems() {
-        let dir = tempfile::tempdir().unwrap();
-        let create = "printf '#!/bin/sh\\necho wrong archiving\\nsleep 20\\n' >tell; chmod +x tell";
-        let script = format!("{create}; {}", STATUS_COMMAND.replace("/etc/pgbackrest", "."));
-        let output =
-            std::process::Command::new("sh").args(["-c", &script]).current_dir(&dir).output().unwrap();
-        assert!(output.status.success());
-        assert_eq!(String::from_utf8_lossy(&output.stdout), "wrong archiving\nincomplete\n");
-    }
 
     #[test]
     fn backup_ages_are_listed_and_overdue_backups_are_problems() {

@@ -2,14 +2,15 @@
 
 use serde::Deserialize;
 
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
-use crate::base::shell::words;
 use crate::component::postgres::extension::UPGRADE_STATE;
 use crate::facts::Needs;
+use crate::facts::task::Task;
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 
-/// The output of `upgrade_copy.py`.
+/// The output of `upgrade_agent.copy_report`.
 #[derive(Deserialize)]
 struct CopyReport {
     version: u32,
@@ -30,14 +31,14 @@ enum CopyState {
 
 fn query(inventory: &Inventory, host: &Host) -> String {
     let port = inventory.postgres.port.to_string();
-    let arguments = words([include_str!("upgrade_copy.py"), UPGRADE_STATE, &host.name, &port]);
-    format!("test ! -e {UPGRADE_STATE} || exec python3 -IBc {arguments}")
+    node_package::query("upgrade_agent.copy_report", [UPGRADE_STATE, &host.name, &port])
 }
 
 pub(super) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     // Without logical decoding, there can be no copy.
     if inventory.postgres.parameters.contains_key("wal_level") || !inventory.postgres.slot.is_empty() {
-        needs.queries.insert(query(inventory, host));
+        let (query, is_idle) = (query(inventory, host), Task::file_test("!-e", UPGRADE_STATE));
+        needs.add_task(query.clone(), is_idle.or(&Task::shell(&query)));
         needs.paths.insert(UPGRADE_STATE.to_owned());
     }
 }

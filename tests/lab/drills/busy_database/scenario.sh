@@ -56,7 +56,7 @@ behind_reader() {
     pgbench -n -T $(($1 + 8)) -R 20 -l --log-prefix=latency -f <(echo 'insert into shop_order default values') >/dev/null &
     queries=$!
     sleep 1
-    /usr/bin/python3 "$here/../../../../templates/app/guard_migration.py" login.json 200 "${@:2}" </dev/null >migration.log 2>&1 || status=$?
+    /usr/bin/python3 -I "$here/../../../../node/hacluster_node/app/guard_migration.py" login.json 200 "${@:2}" </dev/null >migration.log 2>&1 || status=$?
     wait $reader $queries
     LONGEST=$(sort -nk3 latency.* | tail -n 1 | awk '{ print int($3 / 1000) }')
     rm latency.*

@@ -31,8 +31,7 @@ is_registered() {
 
 # collect NAME: runs a collector of [monitoring] on node1.
 collect() {
-    tar -C "$here/../../../../templates" -c monitoring/collectors python |
-        lab sh node1 "tar -x && PYTHONPATH=python python3 monitoring/collectors/$1.py"
+    lab sh node1 "cd /usr/local/lib/hacluster/[0-9a-f]*/ && python3 -m hacluster_node.collectors.$1"
 }
 
 prepare() {

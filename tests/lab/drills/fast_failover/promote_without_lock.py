@@ -4,6 +4,6 @@ import runpy
 import sys
 
 hook = runpy.run_path("/usr/local/sbin/patroni-promotion")
-sys.modules["acknowledged_commits"].require_lock = lambda *_: None
-with sys.modules["hacluster_node"].exit_on(hook["Failure"]):
+sys.modules["hacluster_node.patroni.acknowledged_commits"].require_lock = lambda *_: None
+with sys.modules["hacluster_node.common"].exit_on(hook["Failure"]):
     hook["require_commits"](hook["patroni_config"]())

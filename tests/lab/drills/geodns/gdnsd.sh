@@ -43,8 +43,8 @@ pools() {
     lab sh node1 touch /srv/www/up
     lab sh node3 systemctl stop web
     eventually resolves www.$zone 101 +subnet=203.0.113.0/24
-    cp "$here"/../../../../templates/{monitoring/collectors/{gdnsd,metrics},python/hacluster_node}.py "$(lab root node1)/opt/"
-    prints 0 "{name=\"www.$zone\",pool=\"2\",address=\"192.168.15.103\"} 0" lab sh node1 python3 /opt/gdnsd.py
+    cp -r "$here/../../../../node/hacluster_node" "$(lab root node1)/root/"
+    prints 0 "{name=\"www.$zone\",pool=\"2\",address=\"192.168.15.103\"} 0" lab sh node1 python3 -m hacluster_node.collectors.gdnsd
 }
 
 # An HTTPS server with node1's certificate plays a former primary that has returned.

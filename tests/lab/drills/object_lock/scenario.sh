@@ -44,13 +44,13 @@ lock_bucket() {
 
 repair_without_bucket() {
     local output
-    on_node chmod 0700 /etc/pgbackrest/tell
+    on_node chmod 0700 /etc/pgbackrest/info
     kill -STOP "$server"
     output=$(apply 2>&1) || :
     kill -CONT "$server"
     echo "$output" >&2
     [[ $output == *s3-object-lock* ]]
-    prints 0 755 on_node stat -c %a /etc/pgbackrest/tell
+    prints 0 755 on_node stat -c %a /etc/pgbackrest/info
 }
 
 # The first backup predates the lock, like a backup whose lock has ended. Half of the rows are only in the WAL archive.

@@ -17,7 +17,6 @@ source "$here/../scenario_helpers.sh"
 # The guest is several times slower than the machine.
 export HACLUSTER_FILE=guest/cluster.toml HACLUSTER_LAB_SLOWER=$((3 * ${HACLUSTER_LAB_SLOWER:-1}))
 PACKAGES=(kmod udev dmsetup e2fsprogs nfs-kernel-server docker.io docker-cli busybox-static)
-TEMPLATES=$LAB/../../templates
 DATA_DISK=/var/lib/postgresql
 
 on_guest() { timeout $((60 * HACLUSTER_LAB_SLOWER)) lab sh node1 "$@" </dev/null; }
@@ -48,7 +47,7 @@ prepare_host() {
     rm "$root/usr/sbin/policy-rc.d"
     cp "$here"/*.service "$root/etc/systemd/system/"
     install -D "$here/../cgroup_v2/docker.json" "$root/etc/docker/daemon.json"
-    cp "$TEMPLATES"/{monitoring/collectors/{node,metrics},python/hacluster_node,app/hacluster_container}.py "$root/root/"
+    cp -r "$here/../../../../node/hacluster_node" "$root/root/"
 }
 
 start_time_server() { lab sh nas "systemd-run --quiet --unit time-server chronyd -n -x 'local stratum 2' 'allow 192.168.15.0/24'"; }
@@ -125,7 +124,7 @@ wrong_clock_at_boot() {
 }
 
 # has_metric VALUE: runs the node collector, whose metric raises the alert FilesystemReadOnly.
-has_metric() { prints 0 "hacluster_filesystem_refuses_writes{mountpoint=\"$DATA_DISK\"} $1" on_guest python3 node.py; }
+has_metric() { prints 0 "hacluster_filesystem_refuses_writes{mountpoint=\"$DATA_DISK\"} $1" on_guest python3 -m hacluster_node.collectors.node; }
 
 disk_errors() {
     local rows
@@ -152,7 +151,7 @@ disk_errors() {
 # does not manage this Docker, because it requires a packet filter.
 in_container() {
     local option
-    option=$(on_guest "python3 -c 'import hacluster_container as c; print(c.mount_option(\"/data\", \"192.168.15.101:/srv/share\", $1))'")
+    option=$(on_guest "python3 -c 'import hacluster_node.app.container as c; print(c.mount_option(\"/data\", \"192.168.15.101:/srv/share\", $1))'")
     on_guest docker run --rm --network none "${option@Q}" busybox /busybox "${@:2}"
 }
 

@@ -131,11 +131,7 @@ overwrite() { on "$1" sh -c "printf 12345678 | dd of=$2 bs=1 seek=4000 conv=notr
 
 # metric MEMBER STANZA DIRECTORY: prints the gauge of damaged backups from the collector.
 metric() {
-    local sources
-    sources=$(dirname "${BASH_SOURCE[0]}")/../../../../templates/monitoring
-    cp "$sources"/collectors/metrics.py "$sources/../python/hacluster_node.py" "$(lab root "$1")/root/"
-    sed -e "/include .backup.info.pl/{r $sources/../backup/info.pl" -e 'd;}' "$sources/collectors/backup.py" >"$(lab root "$1")/root/backup.py"
-    on "$1" env STANZAS="{\"$2\": \"$3\"}" python3 -B /root/backup.py | grep '^hacluster_backup_damaged'
+    on "$1" env STANZAS="{\"$2\": \"$3\"}" sh -c 'cd /usr/local/lib/hacluster/[0-9a-f]*/ && python3 -m hacluster_node.collectors.backup' | grep '^hacluster_backup_damaged'
 }
 
 # Runs `backup expire` 40 days from now. Without curl, the script cannot notice that the clocks differ.

@@ -98,8 +98,7 @@ isolate_the_primary() {
     eventually is_replaced "$primary"
     eventually write_row isolated
     prints 2 "cannot reach $primary through the overlay" hacluster status
-    lab sh "$primary" 'mkdir -p collectors && tar -xC collectors && python3 collectors/overlay.py' \
-        < <(tar -cC "$here/../../../../templates/monitoring/collectors" . -C ../../python hacluster_node.py) | grep -c peer_unreachable | grep -x 2
+    lab sh "$primary" 'cd /usr/local/lib/hacluster/[0-9a-f]*/ && python3 -m hacluster_node.collectors.overlay' | grep -c peer_unreachable | grep -x 2
     lab isolate off
     eventually has_row "$primary" isolated
     has_row "$primary" acknowledged

@@ -7,9 +7,8 @@ use serde_json::{Value, json};
 
 use super::responses::{ImportOutcome, ImportStatus};
 use super::worker_log::{LOG_COMMAND, last_worker_error};
+use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
-use crate::base::shell::quote;
-use crate::component::host_agent::{agent_command, python_modules};
 use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::connect;
 use crate::connection::host_agent::HostAgent;
@@ -22,13 +21,6 @@ use crate::report::error::{Exit, Failure, Reason};
 use crate::report::task_progress::TaskProgress;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
-
-/// The agent's modules. Each module is listed after the modules that it imports.
-pub(crate) const MODULES: &[(&str, &str)] = python_modules!(
-    "import_agent": "capabilities", "database", "servers", "catalog", "staging", "findings", "collations",
-    "omissions", "replicability", "object_kinds", "roles", "settings", "assessment", "transfer", "comparison",
-    "subscription", "live_comparison", "replication", "coverage", "cutover", "script_load", "requests"
-);
 
 pub(crate) struct ImportSession<'a> {
     pub ui: &'a Ui,
@@ -149,7 +141,7 @@ async fn start_agent(
         json!({ "port": postgres["port"], "version": postgres["version"], "data": postgres["data"] });
     let script = format!(
         "cd / && exec setpriv --reuid=postgres --regid=postgres --init-groups --reset-env {}",
-        agent_command(MODULES, &quote(&fields.to_string()))
+        node_package::command("import_agent.requests", [&*fields.to_string()])
     );
     HostAgent::start("import agent", host, links.get(host).ok_or_else(unreachable)?, &script).await
 }

@@ -31,7 +31,11 @@ pub(crate) fn progress_script(inventory: &Inventory) -> String {
 
 fn call(function: &str, inventory: &Inventory) -> String {
     let programs = format!("/usr/lib/postgresql/{}/bin", *inventory.postgres.version);
-    format!("{FUNCTIONS}\nset -u\n{function} {}", words([&*data_directory(inventory), &programs]))
+    format!(
+        "{}{FUNCTIONS}\nset -u\n{function} {}",
+        crate::component::patroni::local_function(),
+        words([&*data_directory(inventory), &programs])
+    )
 }
 
 pub(crate) fn data_directory(inventory: &Inventory) -> String {

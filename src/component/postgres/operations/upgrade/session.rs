@@ -9,11 +9,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::script::{FUNCTIONS, data_directory};
-use crate::base::shell::quote;
-use crate::component::host_agent::{agent_command, python_modules};
+use crate::base::node_package;
 use crate::component::pgbackrest::operations::repository::upgrade_stanza;
-use crate::component::pgbackrest::server_modules;
-use crate::component::postgres::operations::import::session::MODULES as IMPORT_MODULES;
 use crate::connection::host_agent::HostAgent;
 use crate::exec::LockedHosts;
 use crate::playbook::group::GroupId;
@@ -22,11 +19,6 @@ use crate::report::task_progress::TaskProgress;
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
 
-/// Each module is listed after the modules that it imports.
-const MODULES: &[(&str, &str)] = python_modules!(
-    "upgrade_agent": "state", "server", "checks", "definitions", "link", "conversion", "switch", "firewall",
-    "member", "requests"
-);
 const AWAIT_PRIMARY: &str = "timeout 10 /usr/local/sbin/pgbouncer-pause while ''";
 const RESUME_POOL: &str = "systemctl stop pgbouncer-pause 2>/dev/null || :";
 
@@ -82,8 +74,10 @@ impl<'a> UpgradeSession<'a> {
             "port": postgres.port, "version": *postgres.version,
             "data": data_directory(&workspace.inventory), "stanza": workspace.name(),
         });
-        let modules = [&server_modules(), IMPORT_MODULES, MODULES].concat();
-        let script = format!("cd / && exec {}", agent_command(&modules, &quote(&fields.to_string())));
+        let script = format!(
+            "cd / && exec {}",
+            node_package::command("upgrade_agent.requests", [&*fields.to_string()])
+        );
         let mut agents = BTreeMap::new();
         for name in workspace.names_with_role("patroni") {
             let agent = HostAgent::start("upgrade agent", name, &hosts.connections()[name], &script).await?;

@@ -1,11 +1,6 @@
 # shellcheck shell=sh
 # Upgrades PostgreSQL's data to another major version, by copying it or with hard links.
-
-# upgrade_setting NAME: prints a PostgreSQL setting from the local Patroni configuration.
-upgrade_setting() {
-    python3 -c 'import sys, yaml
-print(yaml.safe_load(open("/etc/patroni/config.yml"))["postgresql"][sys.argv[1]])' "$1"
-}
+# The caller defines patroni_local, which runs the program patroni.local.
 
 # upgrade_room DIRECTORY DATA: fails unless DIRECTORY has space for a copy of DATA plus 10%.
 upgrade_room() {
@@ -14,22 +9,6 @@ upgrade_room() {
     [ "$room" -gt $((size + size / 10)) ] && return
     echo "$1 has $room MiB free, but a copy of the data needs $((size + size / 10)) MiB" >&2
     return 1
-}
-
-# upgrade_tell ID: stores the new system identifier in etcd. It also clears Patroni's status, sync
-# and history keys, so that no member waits for the old WAL position, standby or timeline.
-upgrade_tell() {
-    python3 - "$1" <<'END'
-import sys
-from patroni.config import Config
-from patroni.dcs import get_dcs
-
-dcs = get_dcs(Config("/etc/patroni/config.yml"))
-for path in (dcs.status_path, dcs.sync_path, dcs.history_path):
-    dcs._client.deleterange(path)
-if not dcs.initialize(create_new=False, sysid=sys.argv[1]):
-    sys.exit("cannot store the new system identifier in etcd")
-END
 }
 
 # upgrade_control PROGRAMS DATA FIELD: prints a field of pg_controldata.
@@ -75,7 +54,7 @@ upgrade_convert() (
 # while the old server runs. The upgrade requires Patroni to be stopped on all hosts, and can be repeated.
 upgrade() {
     method=$1 new=$2 programs=$3 check=${4:-}
-    old=$(upgrade_setting data_dir) before=$(upgrade_setting bin_dir)
+    old=$(patroni_local setting data_dir) before=$(patroni_local setting bin_dir)
     folder=${new%/*}
     work=$folder/.hacluster-upgrade
     if [ -e /var/lib/hacluster/upgrade/state.json ]; then
@@ -97,10 +76,10 @@ upgrade() {
     upgrade_unlock "$old"
     upgrade_convert "$method" "$old" "$before" "$work" "$programs" "$check" || { upgrade_unlock "$old"; return 1; }
     # The new directory appears last, so that its presence shows a later run that the conversion is complete.
-    if [ -z "$check" ] && ! { upgrade_tell "$(upgrade_control "$programs" "$work/data" 'Database system identifier')" &&
+    if [ -z "$check" ] && ! { patroni_local set-system-id "$(upgrade_control "$programs" "$work/data" 'Database system identifier')" &&
         mv -T "$work/data" "$new"; }; then
         upgrade_unlock "$old"
-        upgrade_tell "$(upgrade_control "$before" "$old" 'Database system identifier')"
+        patroni_local set-system-id "$(upgrade_control "$before" "$old" 'Database system identifier')"
         return 1
     fi
     sync "$folder" && rm -rf "$work"
@@ -109,20 +88,13 @@ upgrade() {
 # upgrade_progress DATA PROGRAMS: prints the version that Patroni is set up for, and the state of this member's data:
 # `converted`, or the state in its pg_control.
 upgrade_progress() {
-    old=$(upgrade_setting data_dir) before=$(upgrade_setting bin_dir)
+    old=$(patroni_local setting data_dir) before=$(patroni_local setting bin_dir)
     basename "${before%/bin}"
     [ "$old" != "$1" ] || return 0
     if [ -e "$1/PG_VERSION" ]; then
-        [ "$(upgrade_control "$2" "$1" 'Database system identifier')" != "$(upgrade_identity)" ] || echo converted
+        [ "$(upgrade_control "$2" "$1" 'Database system identifier')" != "$(patroni_local system-id)" ] || echo converted
     else
         upgrade_unlock "$old"
         upgrade_control "$before" "$old" 'Database cluster state'
     fi
-}
-
-# upgrade_identity: prints the system identifier in etcd.
-upgrade_identity() {
-    python3 -c 'from patroni.config import Config
-from patroni.dcs import get_dcs
-print(get_dcs(Config("/etc/patroni/config.yml")).get_cluster().initialize)'
 }

@@ -1,0 +1,1 @@
+"""The programs that print metrics for the node exporter."""

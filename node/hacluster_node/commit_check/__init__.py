@@ -1,0 +1,1 @@
+"""Replaces a primary that cannot commit."""

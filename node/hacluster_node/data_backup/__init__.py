@@ -1,0 +1,1 @@
+"""Backups of data stores, with restic."""

@@ -1,0 +1,1 @@
+"""Patroni, its failovers and its regions."""

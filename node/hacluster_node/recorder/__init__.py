@@ -1,0 +1,1 @@
+"""The history of downtime, usage and lost WAL."""

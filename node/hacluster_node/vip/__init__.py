@@ -1,0 +1,1 @@
+"""The VIPs: the checks of keepalived, and the APIs of hosting providers."""
