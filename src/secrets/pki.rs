@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
-    KeyPair, KeyUsagePurpose, date_time_ymd,
+    KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, date_time_ymd,
 };
 use sha2::{Digest, Sha256};
 use x509_parser::oid_registry::OID_SIG_ED25519;
@@ -128,10 +128,15 @@ fn base_params(now: u64, days: u64, common_name: Option<&str>) -> CertificatePar
     params
 }
 
+/// The nodes' checks make several handshakes a second, and OpenSSL is far slower with rcgen's default, P-384.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
+
 impl CertificateAuthority {
     /// Generates a CA for the cluster `name`. `now` is in seconds since the Unix epoch.
     pub fn generate(name: &str, now: u64) -> Result<Self, PkiError> {
-        let key = KeyPair::generate().map_err(PkiError::Authority)?;
+        let key = new_key().map_err(PkiError::Authority)?;
         let mut params = base_params(now, CA_VALIDITY_DAYS, Some(&format!("{name} cluster authority")));
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -149,7 +154,7 @@ impl CertificateAuthority {
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = leaf.usages.iter().filter_map(|u| parse_key_usage(u)).collect();
-        let key = KeyPair::generate().map_err(PkiError::Leaf)?;
+        let key = new_key().map_err(PkiError::Leaf)?;
         let cert = params.signed_by(&key, &issuer).map_err(PkiError::Leaf)?;
         Ok((cert.pem(), Secret::new(key.serialize_pem())))
     }

@@ -61,8 +61,10 @@ fn private_key_parts(pem: &str) -> Vec<String> {
     let private_part = |key: &str| {
         let lines: Vec<&str> = key.lines().skip(1).take_while(|line| !line.starts_with("-----")).collect();
         match lines[..] {
-            // A P-256 key starts with its private part, and an RSA key ends with it.
-            [first, second, _] => vec![first.to_owned(), second.chars().take(26).collect()],
+            // P-256 and P-384 keys start with their private part, and an RSA key ends with it.
+            [first, second, _] | [first, second, _, _] => {
+                vec![first.to_owned(), second.chars().take(26).collect()]
+            }
             [.., line, _] | [line] => vec![line.to_owned()],
             [] => Vec::new(),
         }
