@@ -51,7 +51,7 @@ fn adopts_without_restart(stage: &mut Stage) -> Result<String> {
     let [node1, node2, node3] = NODES.map(address);
     let found = stage.expect(0, &["init", node1, node2, node3, "--accept-new"])?;
     ensure!(found.combined().contains("already run the Patroni cluster shop"), "{}", found.describe());
-    let warning = "will drop the pg_hba.conf rule `host all all ::1/128 md5`";
+    let warning = "will drop the pg_hba.conf rule `local all all peer`";
     ensure!(found.combined().contains(warning), "{}", found.describe());
     let text = read(&stage.workdir.path("cluster.toml"))?;
     ensure!(text.contains("name         = \"app\"\nset_password = false"), "{text}");
