@@ -9,7 +9,8 @@ pub(super) fn planted_value(name: &str) -> String {
     format!("planted-{}-value", name.replace('.', "-"))
 }
 
-pub(super) fn normalize_script(script: &str) -> String {
+/// Replaces the fixed parts of scripts with their names.
+fn without_shared_code(script: &str) -> String {
     let mut text = script.replace(include_str!("../../src/component/etcd/api.sh"), "# etcd_api.sh\n");
     text = text.replace(include_str!("../../src/component/patroni/api.sh"), "# patroni_api.sh\n");
     text = text.replace(include_str!("../../src/component/k3s/manifest.sh"), "# manifest.sh\n");
@@ -19,7 +20,11 @@ pub(super) fn normalize_script(script: &str) -> String {
         text.replace_range(begin..end, "<modules>");
     }
     let blocker_query = include_str!("../../src/component/postgres/blocker.sql").replace('\'', r"'\''");
-    text = text.replace(&format!("'{blocker_query}'"), "<blocker.sql>");
+    text.replace(&format!("'{blocker_query}'"), "<blocker.sql>")
+}
+
+pub(super) fn normalize_script(script: &str) -> String {
+    let mut text = without_shared_code(script);
     for name in SECRET_NAMES {
         text = text.replace(&planted_value(name), &format!("<{name}>"));
     }

@@ -59,9 +59,11 @@ fn the_package_is_installed_repaired_and_removed() {
     converge("a new node");
     let module = "*/hacluster_node/edge/main.py";
     let damages = [format!("echo >>$(echo {module})"), format!("rm {module}"), format!("chmod 600 {module}")];
-    for damage in
-        damages.iter().map(String::as_str).chain(["rm programs/*", "touch $(echo */hacluster_node)/more.py"])
-    {
+    for damage in damages.iter().map(String::as_str).chain([
+        "rm programs/*",
+        "chmod 700 .",
+        "touch $(echo */hacluster_node)/more.py",
+    ]) {
         assert!(Command::new("sh").args(["-c", damage]).current_dir(&library).status().unwrap().success());
         converge(damage);
     }
@@ -146,7 +148,9 @@ fn one_python_process_runs_all_programs_of_a_probe() {
         ..Needs::default()
     };
     let checks = ["/missing/app is-migrated none null", "/missing/app is-migrated none '[\"é\"]'"];
-    checks.iter().for_each(|check| needs.add_check(&(*check).to_owned().into()));
+    for check in checks {
+        needs.add_check(&check.to_owned().into());
+    }
     needs.queries.insert("/missing/app releases none".to_owned());
     needs.add_query_with_input(module_name("app.resolve_tag nginx:1"), Secret::new("not JSON"));
 

@@ -3,7 +3,7 @@
 use strict;
 chdir $ARGV[0] or exit;
 my @pending = ('hacluster_node');
-my %contents;
+my %contents = map { ((stat)[2] & 07777) == 0755 ? () : ("$_ mode" => '') } qw(. .. ../programs);
 while (my $path = pop @pending) {
     my (undef, undef, $mode, undef, $owner) = lstat $path;
     $contents{"$path mode"} = '' if $owner != $> || $mode != 040755 && $mode != 0100644;
