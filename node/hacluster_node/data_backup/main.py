@@ -92,8 +92,8 @@ class Store:
 
     def run_hook(self, name: str, directory: Path | None = None) -> Result:
         environment = os.environ | {"DATA_DIR": str(directory or "")}
-        result = execute("sh", "-ec", self.settings[name], env=environment, stderr=subprocess.STDOUT)
-        result.args = [f"`{self.settings[name]}`"]
+        result = execute("sh", "-ec", self.settings[name], env=environment)
+        result.args, result.stderr = [f"`{self.settings[name]}`"], result.stdout + result.stderr
         return result
 
     def fresh_directory(self, name: str) -> Path:
