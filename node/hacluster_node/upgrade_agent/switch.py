@@ -154,7 +154,8 @@ class Switch:
 
 
 def accepts_clients(server: Server) -> bool:
-    with contextlib.suppress(SqlError), server.connect("postgres"):
+    """The port may already belong to the other version, so the connection uses no setting of a particular version."""
+    with contextlib.suppress(SqlError), as_postgres(), server.connect_with_defaults():
         return True
     return False
 
