@@ -183,7 +183,8 @@ schema_change() {
     is_settled
 }
 
-discard() { upgrade --discard && has_no_slots; }
+# The extensions are updated only once no copy depends on their versions.
+discard() { upgrade --discard && has_no_slots && hacluster apply --auto-approve >&2; }
 
 failover() {
     local lost
