@@ -56,7 +56,8 @@ fn no_script_passes_a_password_in_the_environment() {
     }
     assert!(all.len() > 100, "{} files were found", all.len());
     for (name, text) in &all {
-        for line in text.lines() {
+        // A hint may name a variable of the control machine.
+        for line in text.lines().filter(|line| !line.contains("error.hints.append(")) {
             let known = ["REDISCLI_AUTH", "PGPASSWORD"].iter().any(|variable| line.contains(variable));
             let exported = line.contains("export ") && line.contains("secret(");
             assert!(!known && !exported, "{name}: standard input takes it: {line}");

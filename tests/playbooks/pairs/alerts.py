@@ -3,6 +3,8 @@
 import json
 import re
 
+from cluster import HERE
+
 DIRECTORY = "/etc/hacluster-monitoring"
 
 
@@ -27,5 +29,8 @@ def written_metrics(cluster):
     files = (file for node in cluster.nodes for file in node.files.values())
     names = set()
     for text in {file.text for file in files if file.name.startswith(f"{DIRECTORY}/collectors/")}:
+        # A built-in collector is a launcher.
+        for module in re.findall(r'run_module\("([\w.]+)"', text):
+            text += (HERE.parents[2] / "node" / f"{module.replace('.', '/')}.py").read_text()
         names.update(f"hacluster_{word.removeprefix('hacluster_')}" for word in re.findall(r'"(\w+)"', text))
     return names
