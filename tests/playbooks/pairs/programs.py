@@ -106,6 +106,16 @@ def write_files(cluster, node, root):
         write(download.paths[0], '#!/bin/sh\necho "$0 is a vendor download, and is not available" >&2\nexit 1\n', 0o755)
 
 
+def install_package(node, root):
+    """Provides the package behind the node's launchers, which some checkers run."""
+    shutil.copytree(HERE / "../../../node", root / "usr/local/lib/hacluster/node")
+    for file in node.files.values():
+        for path in re.findall(r'"/(usr/local/lib/hacluster/programs/[^"]+)"', file.text):
+            (root / path).parent.mkdir(exist_ok=True)
+            (root / path).unlink(missing_ok=True)
+            (root / path).symlink_to("../node")
+
+
 def copy_conda_programs(checks, root):
     tools = Path(os.environ.get("HACLUSTER_TOOLS", Path.home() / ".cache/hacluster-tools"))
     for path, build in SETTINGS["conda"].items():
@@ -137,6 +147,7 @@ def run(cluster, node, checks):
     with tempfile.TemporaryDirectory() as directory:
         root = Path(directory) / "files"
         write_files(cluster, node, root)
+        install_package(node, root)
         copy_conda_programs(checks, root)
         shutil.copy(HERE / "start-unit", root)
         (root / "checks").write_text(script_for(cluster, node, checks))
