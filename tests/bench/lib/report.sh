@@ -8,6 +8,7 @@ report() {
     ! have first-apply || report_first
     ! have change || report_change
     ! have stack || report_stack
+    ! have database-plan || report_database
     ! { have plan-64-44 || have plan-256-44; } || report_scale
     ! have help || report_small
     ! have applications-300 || report_applications
@@ -38,7 +39,7 @@ report_noop() {
     fi
     row 'the baseline: `ssh HOST sh -s` with a probe by hand, all at once, cold' none floor
     row 'one `ssh HOST true`, cold' none true
-    budget 'no-op plan against the baseline' 0.6 "$(ratio plan floor)" 2 ' ×'
+    budget 'no-op plan against the baseline' 0.5 "$(ratio plan floor)" 2 ' ×'
 }
 
 # pair TEXT OURS THEIRS [LIMIT]: prints a row that compares two measurements. LIMIT is the budget of their ratio.
@@ -62,6 +63,15 @@ report_change() {
 report_stack() {
     have first-apply || have change || printf '\n| first apply | hacluster | by hand, in parallel | |\n|---|---|---|---|\n'
     pair 'the whole database stack' stack stack-by-hand 1.15
+}
+
+report_database() {
+    printf '\n| database cluster | hacluster | `ssh NODE true` | |\n|---|---|---|---|\n'
+    pair '`plan`' database-plan database-true 1.5
+    pair '`status`' database-status database-true 2
+    pair '`drift-check`' database-drift-check database-true 2.5
+    printf '\n'
+    cat "$OUT/programs"
 }
 
 report_scale() {
