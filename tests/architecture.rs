@@ -96,7 +96,9 @@ fn read_only_commands_hold_no_writable_connection() {
         ) && !matches!(
             name.as_str(),
             "cmd/apply/mod.rs"
+                | "cmd/app/check.rs"
                 | "cmd/app/container.rs"
+                | "cmd/branch.rs"
                 | "component/app/image/delivery.rs"
                 | "component/app/image/engine.rs"
                 | "cmd/backup/tasks.rs"

@@ -38,6 +38,8 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "app deploy" | "app rollback" | "app restart" | "app logs" | "app releases" | "import cutover"
         | "import abort" | "secrets get" | "secrets set" | "secrets rotate" => &["shop"],
         "data restore" | "data accept" => &["redis"],
+        "undo" => &["748"],
+        "branch create" | "branch delete" => &["before"],
         "man" => &["pages"],
         "completions" => &["bash"],
         "explain" => &["faults"],

@@ -22,6 +22,7 @@ mod inventory;
 mod namesakes;
 mod notify;
 mod offline;
+mod ordinary_input;
 mod output;
 mod overrides;
 mod playbooks;

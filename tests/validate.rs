@@ -202,7 +202,7 @@ fn a_component_of_the_users_own_has_a_table_like_any_other() {
     let clash = problem_lines(&with("[rsyncd]\nport = 5432\n"));
     assert!(clash.len() == 1 && clash[0].starts_with("HAC-E049"), "{clash:?}");
     let unknown = problem_lines(&TestProject::new(&format!("{VALID_INVENTORY}[rsyncd]\n")));
-    insta::assert_snapshot!(unknown.join("\n"), @"HAC-E010 cluster.toml:29 unknown table `rsyncd` | valid keys: cluster, network, site, ssh, secrets, node, truenas, vip, etcd, postgres, s3, k3s, metallb, ingress, cloudflare, firewall, packages, drift, limits, app, backup, backup_copy, cloudflare_dns, compose, consul, coolify, data_backup, dns, docker, dr, dumps, edge, encryption, gdnsd, geodns, grafana, haproxy, job, kamal, logs, manifests, monitoring, node_exporter, nomad, pgbouncer, pgcat, pihole, postgres_exporter, proxmox, receiver, recorder, redis, route, route53, sentinel, tailscale, timescaledb, traces, vip_provider, wireguard");
+    insta::assert_snapshot!(unknown.join("\n"), @"HAC-E010 cluster.toml:29 unknown table `rsyncd` | valid keys: cluster, network, site, ssh, secrets, node, truenas, vip, etcd, postgres, s3, k3s, metallb, ingress, cloudflare, firewall, packages, drift, limits, app, backup, backup_copy, branches, cloudflare_dns, compose, consul, coolify, data_backup, dns, docker, dr, dumps, edge, encryption, gdnsd, geodns, grafana, haproxy, job, kamal, logs, manifests, monitoring, node_exporter, nomad, pgbouncer, pgcat, pihole, postgres_exporter, proxmox, receiver, recorder, redis, route, route53, sentinel, tailscale, timescaledb, traces, vip_provider, wireguard");
     let shown = with("[rsyncd]\n").run(&["explain", "rsyncd.slots"]);
     insta::assert_snapshot!(shown.out, @"
     rsyncd.slots: copies at once

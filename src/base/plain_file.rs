@@ -37,7 +37,8 @@ pub fn read_limited(path: &Path, limit: u64) -> Result<Vec<u8>> {
     if bytes.len() as u64 <= limit {
         return Ok(bytes);
     }
-    Err(Error::new(ErrorKind::InvalidData, format!("the file exceeds the size limit of {} MiB", limit >> 20)))
+    let (amount, unit) = if limit < 1 << 20 { (limit >> 10, "KiB") } else { (limit >> 20, "MiB") };
+    Err(Error::new(ErrorKind::InvalidData, format!("the file exceeds the size limit of {amount} {unit}")))
 }
 
 /// Reads the whole file like [`read_limited`], and fails unless it is valid UTF-8.

@@ -9,6 +9,7 @@ mod alerts;
 mod app;
 mod apply;
 mod backup;
+mod branch;
 mod bundle;
 mod consent;
 mod console;
@@ -48,6 +49,7 @@ mod rollback;
 mod runtime;
 mod ssh;
 mod status;
+mod undo;
 mod upgrade;
 mod validate;
 pub mod cli;
@@ -74,6 +76,10 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         return exit;
     }
     console::sources::detach_if_child();
+    if arguments.len() < 2 && !is_json_requested(&arguments) {
+        Ui::new(UiOptions::default()).print_error(&cli::overview());
+        return Exit::Error;
+    }
     add_second_dashes(&mut arguments);
     let cli = match Cli::read(arguments.iter().cloned()) {
         Ok(cli) => cli,
@@ -92,7 +98,14 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         debug_log::enable();
     }
     select_inventory(&cli.globals);
-    let ui = Ui::new(ui_options(&cli.globals));
+    let options = ui_options(&cli.globals);
+    crate::playbook::render::memory::ON_EXCESS.get_or_init(|| {
+        Box::new(move |problem| {
+            print_failure(&Ui::new(options), &crate::base::problem::Problems::from(problem).into());
+            std::process::exit(Exit::Error.code().into())
+        })
+    });
+    let ui = Ui::new(options);
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for warning in cli::environment::warnings(variables) {
         ui.note(&warning);
@@ -146,6 +159,8 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Secrets(command) => secrets::run(ui, globals, command),
         Command::Backup(command) => backup::run(ui, globals, command),
         Command::Restore(args) => restore::run(ui, globals, args),
+        Command::Undo(args) => undo::run(ui, globals, args),
+        Command::Branch(command) => branch::run(ui, globals, command),
         Command::Switchover(args) => leader::switchover_command(ui, globals, args),
         Command::Failover(args) => failover::run(ui, globals, args),
         Command::Dr(command) => dr::run(ui, globals, command),

@@ -2,7 +2,8 @@
 
 use clap::Args;
 
-use super::ssh;
+use super::runtime::block_on;
+use super::{branch, ssh};
 use crate::base::shell::words;
 use crate::component::pgbackrest::Instance;
 use crate::inventory::Host;
@@ -25,6 +26,9 @@ pub(crate) struct PsqlArgs {
     /// Connect to a component, such as timescaledb, instead of the cluster.
     #[arg(long, value_name = "COMPONENT")]
     pub(crate) component: Option<String>,
+    /// Connect to this branch instead of the cluster.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["on", "component"])]
+    pub(crate) branch: Option<String>,
     /// Arguments for psql, such as a database name or `-c SQL`.
     ///
     /// Put `--` first if they begin with a flag that hacluster also has: -f, -h, -q, -v or -V.
@@ -35,6 +39,16 @@ pub(crate) struct PsqlArgs {
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PsqlArgs) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
     workspace.check_hosts(&args.on)?;
+    if let Some(name) = &args.branch {
+        let (branch, _) = block_on(branch::find(ui, &workspace, name))??;
+        let server = format!("-h {} -p {}", branch.socket_directory(), branch.port);
+        return Err(ssh::exec_as_root(
+            ui,
+            &workspace,
+            &branch.host,
+            &remote_command(&server, &args.arguments),
+        ));
+    }
     let instance = find_instance(&workspace, args.component.as_deref())?;
     let members: Vec<&Host> = workspace.hosts.iter().filter(|host| instance.runs_on(host)).collect();
     let name = match (&args.on, &members[..]) {
@@ -48,7 +62,12 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PsqlArgs) -> Result<Exit, F
         let failure = Failure::new(Reason::Usage, format!("{name} does not run {}", instance.title()));
         return Err(failure.hint(format!("choose one of: {}", names.join(", "))));
     };
-    Err(ssh::exec_as_root(ui, &workspace, &host.name, &remote_command(&instance, &args.arguments)))
+    Err(ssh::exec_as_root(
+        ui,
+        &workspace,
+        &host.name,
+        &remote_command(&format!("-p {}", instance.port), &args.arguments),
+    ))
 }
 
 pub(super) fn find_instance(cluster: &Cluster, component: Option<&str>) -> Result<Instance, Failure> {
@@ -64,11 +83,10 @@ pub(super) fn find_instance(cluster: &Cluster, component: Option<&str>) -> Resul
     })
 }
 
-fn remote_command(instance: &Instance, arguments: &[String]) -> String {
+fn remote_command(server: &str, arguments: &[String]) -> String {
     format!(
         "setpriv --reuid=postgres --regid=postgres --init-groups --reset-env \
-         env --chdir=/var/lib/postgresql LANG=C.UTF-8 psql -p {} {}",
-        instance.port,
+         env --chdir=/var/lib/postgresql LANG=C.UTF-8 psql {server} {}",
         words(arguments.iter().map(String::as_str))
     )
 }

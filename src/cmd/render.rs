@@ -176,7 +176,7 @@ fn facts_for(ui: &Ui, workspace: &Workspace, args: &RenderRequest<'_>) -> Result
     Ok((placeholder_facts(host), true))
 }
 
-fn render_failure(error: RenderError) -> Failure {
+pub(super) fn render_failure(error: RenderError) -> Failure {
     match error {
         RenderError::Problems(problems) => problems.into(),
         RenderError::NoSecrets => Failure::new(Reason::Secrets, error.to_string()),

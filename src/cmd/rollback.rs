@@ -94,7 +94,12 @@ fn check_single_file(inventory: &Inventory) -> Result<(), Failure> {
 
 fn find_run<'a>(past: &'a [PastRun], run: &str) -> Result<&'a PastRun, Failure> {
     let found = past.iter().find(|past| past.run == run);
-    found.ok_or_else(|| not_found(format!("no inventory is recorded for run {run}")))
+    let failure = || not_found(format!("no inventory is recorded for run {run}"));
+    // The ID of a run starts with its date.
+    if run.starts_with(char::is_alphabetic) {
+        return Err(failure().hint(format!("for an application, run `{HACLUSTER} app rollback {run}`")));
+    }
+    found.ok_or_else(failure)
 }
 
 /// Returns the newest run whose settings differ from those of the last run.

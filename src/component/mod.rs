@@ -11,6 +11,7 @@
 
 pub(crate) mod alertmanager;
 pub(crate) mod app;
+pub(crate) mod branch;
 mod compose;
 pub(crate) mod consul;
 pub(crate) mod docker;

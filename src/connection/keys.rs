@@ -56,7 +56,9 @@ fn no_key_error(files: &SshKeyFiles, keyring: &Keyring) -> Failure {
     let failure = Failure::new(Reason::Usage, "no usable SSH private key was found on this machine")
         .hint(format!("looked for {}; {agent}", paths.join(", ")));
     let failure = keyring.skipped.iter().fold(failure, |failure, why| failure.hint(format!("skipped {why}")));
-    failure.hint("create a key with `ssh-keygen -t ed25519`, or set `key` in [ssh] to an existing key")
+    failure.hint(
+        "create a key with `ssh-keygen -t ed25519`, load one with `ssh-add FILE`, or set `key` in [ssh]",
+    )
 }
 
 /// Handles each encrypted key file: uses it through the agent, prompts for its passphrase, or skips
@@ -90,6 +92,12 @@ fn read_key_files(files: &SshKeyFiles, has_agent: bool) -> Result<(Keyring, Vec<
         match identity::read_key_file(path) {
             Ok(KeyFile::Open(identity)) => keyring.identities.push(identity),
             Ok(KeyFile::Locked(file)) => locked.push(file),
+            Ok(KeyFile::Hardware(public)) => {
+                keyring.locked.push(public);
+                keyring
+                    .skipped
+                    .push(format!("{0} (a hardware key works only after `ssh-add {0}`)", path.display()));
+            }
             // Without an SSH agent, a missing key file is an error because no other key can be used.
             Ok(KeyFile::Absent) if files.is_explicit && !has_agent => {
                 let message = format!("SSH key file {} does not exist", path.display());

@@ -133,7 +133,7 @@ async fn missing_key_is_reported_as_a_local_error() {
         "error: no usable SSH private key was found on this machine\n\
          hint: looked for id, wide; no SSH agent is in use\n\
          hint: skipped wide (private key wide is accessible to other users (mode 0644): chmod 600 wide)\n\
-         hint: create a key with `ssh-keygen -t ed25519`, or set `key` in [ssh] to an existing key\n"
+         hint: create a key with `ssh-keygen -t ed25519`, load one with `ssh-add FILE`, or set `key` in [ssh]\n"
     );
     let with_dead_agent = error_text(Some(dir.path().join("agent"))).await;
     assert!(

@@ -44,6 +44,17 @@ fn is_managed_nas_guest(hosts: &[Host], host: &str) -> bool {
 
 /// Returns the quoted inventory lines that are relevant to a connection failure of this kind.
 pub(crate) fn connection_lines(cluster: &Cluster, host: &str, kind: UnreachableKind) -> Vec<String> {
+    // `init` connects before there is an inventory.
+    if !cluster.file.exists() {
+        let hint = match kind {
+            UnreachableKind::Untrusted => return Vec::new(),
+            UnreachableKind::Refused | UnreachableKind::NoRoot | UnreachableKind::Unreadable => {
+                "to log in as another user, pass --user; to use another key, set IdentityFile in ~/.ssh/config"
+            }
+            _ => "`init` takes Port, ProxyJump and ConnectTimeout from ~/.ssh/config",
+        };
+        return vec![hint.to_owned()];
+    }
     let uses_jump_host = |known: &Host| known.ssh_jump.iter().any(|jump| jump.to_string() == host);
     // If `host` is not an inventory host, it may be the jump host of an inventory host.
     let behind = || Some((cluster.hosts.iter().position(uses_jump_host)?, UnreachableKind::Behind));

@@ -6,8 +6,8 @@
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
-use crate::base::login::user_name;
 use crate::inventory::{Host, Inventory};
 use crate::report::error::{Failure, Reason};
 use crate::transport::expand_home;
@@ -15,7 +15,7 @@ use crate::transport::expand_home;
 const MAX_HOPS: usize = 8;
 
 /// The effective settings for a node or one of its jump hosts.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Hop {
     /// The destination as it was written.
     pub(crate) name: String,
@@ -23,7 +23,11 @@ pub(crate) struct Hop {
     pub(crate) port: u16,
     pub(crate) user: String,
     pub(crate) identity_files: Vec<PathBuf>,
+    pub(crate) certificate_files: Vec<PathBuf>,
     pub(crate) agent: Option<PathBuf>,
+    pub(crate) key_alias: Option<String>,
+    pub(crate) known_hosts: Vec<PathBuf>,
+    pub(crate) connect_timeout: Duration,
     pub(crate) proxy_command: Option<String>,
     /// The chain of jump hosts, separated by commas.
     pub(crate) jumps: Option<String>,
@@ -31,11 +35,10 @@ pub(crate) struct Hop {
 
 /// Returns the options of `ssh` for the settings of `host` that the inventory states explicitly.
 pub(crate) fn overrides(inventory: &Inventory, host: &Host) -> Vec<String> {
-    // The login to the machine on TrueNAS is fixed, and the inventory that `init` drafts has no source text.
+    // The login to the machine on TrueNAS is fixed.
     let is_guest = host.is_nas && !host.is_truenas() && inventory.is_written("truenas.runs_on");
     let is_written = |key: &str| {
         (is_guest && key != "jump")
-            || (key == "user" && host.ssh_user != "root")
             || [&*host.path, "ssh"].iter().any(|table| inventory.is_written(&format!("{table}.{key}")))
     };
     let default_user = inventory.is_written("ssh.user").then_some(&*inventory.ssh.user);
@@ -90,71 +93,79 @@ pub(crate) fn route(file: &Path, inventory: &Inventory, host: &Host) -> Result<V
     Ok(hops)
 }
 
-impl Hop {
-    fn evaluate(file: &Path, options: &[String], destination: &str) -> Result<Self, String> {
-        let output = Command::new("ssh")
-            .args(["-G", "-T", "-F"])
-            .arg(file)
-            .args(options)
-            .args(["--", destination])
-            .output();
-        let output = output.map_err(|error| format!("cannot run ssh: {error}"))?;
-        if !output.status.success() {
-            return Err(String::from_utf8_lossy(&output.stderr)
-                .lines()
-                .next()
-                .unwrap_or("ssh -G failed")
-                .to_owned());
-        }
-        Self::parse(destination, &String::from_utf8_lossy(&output.stdout))
+/// Returns the settings that `ssh -G` prints.
+fn print_settings(file: &Path, options: &[String], destination: &str) -> Result<String, String> {
+    let mut ssh = Command::new("ssh");
+    ssh.args(["-G", "-T", "-F"]).arg(file).args(options).args(["--", destination]);
+    let output = ssh.output().map_err(|error| format!("cannot run ssh: {error}"))?;
+    if !output.status.success() {
+        let errors = String::from_utf8_lossy(&output.stderr);
+        return Err(errors.lines().next().unwrap_or("ssh -G failed").to_owned());
     }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
 
-    fn parse(destination: &str, settings: &str) -> Result<Self, String> {
-        let values = |key: &'static str| {
-            settings.lines().filter_map(move |line| line.strip_prefix(key)?.strip_prefix(' '))
+fn values<'s>(settings: &'s str, key: &'s str) -> impl Iterator<Item = &'s str> {
+    settings.lines().filter_map(move |line| line.strip_prefix(key)?.strip_prefix(' '))
+}
+
+impl Hop {
+    pub(crate) fn evaluate(file: &Path, options: &[String], destination: &str) -> Result<Self, String> {
+        let settings = print_settings(file, options, destination)?;
+        let value = |key| values(&settings, key).next().unwrap_or_default();
+        let all = |key| values(&settings, key).filter(|text| *text != "none");
+        let home = env::home_dir().unwrap_or_default();
+        // `ssh -G` prints the paths of keys as they are written, but expands the same tokens in `ControlPath`.
+        let path = |text: &str| {
+            if !text.trim_start_matches("~/").contains(['%', '$', '~']) {
+                return Ok(expand_home(Path::new(text), &home));
+            }
+            let options = [&["-S".to_owned(), text.to_owned()], options].concat();
+            let settings = print_settings(file, &options, destination)?;
+            Ok::<_, String>(values(&settings, "controlpath").collect())
         };
-        let value = |key| values(key).next().unwrap_or_default();
-        let (home, local_user) = (env::home_dir().unwrap_or_default(), user_name().unwrap_or_default());
+        let name = destination.rsplit('@').next().unwrap_or(destination);
+        let key_alias = all("hostkeyalias").next();
         let tokens = [
             ('%', "%"),
-            ('d', &home.to_string_lossy()),
             ('h', value("hostname")),
-            ('n', destination.rsplit('@').next().unwrap_or(destination)),
+            ('k', key_alias.unwrap_or(name)),
+            ('n', name),
             ('p', value("port")),
             ('r', value("user")),
-            ('u', &local_user),
         ];
-        let path = |text| expand_tokens(text, &tokens).map(|text| expand_home(Path::new(&text), &home));
+        let proxy = |key| all(key).next().map(|text| expand_tokens(text, &tokens)).transpose();
         let variable = |name: &str| env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
-        let is_set = |text: &&str| *text != "none";
+        let known_hosts = all("userknownhostsfile").chain(all("globalknownhostsfile"));
         Ok(Self {
             name: destination.to_owned(),
             address: value("hostname").to_owned(),
             port: value("port").parse().map_err(|_| "ssh -G printed no port")?,
             user: value("user").to_owned(),
-            identity_files: values("identityfile").filter(is_set).map(path).collect::<Result<_, _>>()?,
+            identity_files: all("identityfile").map(path).collect::<Result<_, _>>()?,
+            certificate_files: all("certificatefile").map(path).collect::<Result<_, _>>()?,
             agent: match value("identityagent") {
                 "none" => None,
                 "" | "SSH_AUTH_SOCK" => variable("SSH_AUTH_SOCK"),
                 name if name.starts_with('$') => variable(&name[1..]),
                 socket => Some(expand_home(Path::new(socket), &home)),
             },
-            proxy_command: values("proxycommand")
-                .find(is_set)
-                .map(|text| expand_tokens(text, &tokens))
-                .transpose()?,
-            jumps: values("proxyjump").find(is_set).map(|text| expand_tokens(text, &tokens)).transpose()?,
+            key_alias: key_alias.map(str::to_owned),
+            known_hosts: known_hosts.flat_map(str::split_whitespace).map(PathBuf::from).collect(),
+            connect_timeout: Duration::from_secs(value("connecttimeout").parse().unwrap_or(0)),
+            proxy_command: proxy("proxycommand")?,
+            jumps: proxy("proxyjump")?,
         })
     }
 }
 
-/// Replaces tokens such as `%h`, which `ssh -G` leaves in some settings.
+/// Replaces the tokens of `ProxyCommand` and `ProxyJump`, which `ssh -G` leaves as they are.
 fn expand_tokens(text: &str, tokens: &[(char, &str)]) -> Result<String, String> {
     let (mut expanded, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once('%') {
         let token = tokens.iter().find(|(name, _)| after.starts_with(*name));
         let (_, value) =
-            token.ok_or_else(|| format!("{text:?} has a token other than %d, %h, %n, %p, %r and %u"))?;
+            token.ok_or_else(|| format!("{text:?} has a token other than %h, %k, %n, %p and %r"))?;
         expanded.extend([before, value]);
         rest = &after[1..];
     }

@@ -14,9 +14,6 @@ use crate::report::error::Failure;
 use crate::transport::{Keyring, PublicKey, SshTarget, expand_home};
 use crate::workspace::Workspace;
 
-/// The key files that are tried, in this order, if the inventory names none.
-const DEFAULT_KEYS: [&str; 3] = ["id_ed25519", "id_ecdsa", "id_rsa"];
-
 /// The system-wide file of trusted host keys.
 const GLOBAL_KNOWN_HOSTS: &str = "/etc/ssh/ssh_known_hosts";
 
@@ -69,19 +66,22 @@ pub(crate) async fn build_targets(
         while let Some(hop) = hops.next() {
             let needs_keys =
                 credentials == Credentials::All || (credentials == Credentials::JumpHosts && hops.len() > 0);
-            let key_set = (hop.identity_files.clone(), hop.agent.clone());
+            let key_set = (hop.identity_files.clone(), hop.certificate_files.clone(), hop.agent.clone());
             if needs_keys && !keyrings.contains_key(&key_set) {
                 keyrings.insert(key_set.clone(), Arc::new(load_keyring(workspace, &hop, credentials).await?));
             }
+            let is_further = |file: &PathBuf| ssh.known_hosts.is_none() && !known_hosts.contains(file);
+            let further = hop.known_hosts.into_iter().filter(|file| is_further(file) && file.is_file());
             target = Some(SshTarget {
                 name: hop.name,
                 address: hop.address,
                 port: hop.port,
                 user: hop.user,
                 keyring: keyrings.get(&key_set).cloned().unwrap_or_default(),
-                known_hosts: known_hosts.clone(),
+                known_hosts: known_hosts.iter().cloned().chain(further).collect(),
+                key_alias: hop.key_alias,
                 accept_new: ssh.host_keys == HostKeys::AcceptNew && workspace.can_write_files,
-                connect_timeout: ssh.connect_timeout.length(),
+                connect_timeout: ssh.connect_timeout.length().max(hop.connect_timeout),
                 probe_timeout: ssh.probe_timeout.length(),
                 via: target.map(Arc::new),
                 proxy_command: hop.proxy_command,
@@ -103,7 +103,7 @@ fn route(cluster: &Cluster, host: &Host) -> Result<Vec<Hop>, Failure> {
         address: address.to_owned(),
         port,
         user: user.to_owned(),
-        identity_files: DEFAULT_KEYS.iter().map(|name| home_dir().join(".ssh").join(name)).collect(),
+        identity_files: default_keys(),
         agent: env::var_os("SSH_AUTH_SOCK").filter(|path| !path.is_empty()).map(PathBuf::from),
         ..Hop::default()
     };
@@ -132,10 +132,16 @@ async fn load_keyring(
     let mut keyring =
         keyring.map_err(|failure| source_location::add_key_hint(&workspace.inventory, failure, "ssh.key"))?;
     keyring.locked.extend(public.iter().filter_map(|path| PublicKey::read_openssh_file(path).ok()));
+    keyring.add_certificates(&hop.certificate_files);
     if credentials == Credentials::All {
         keyring.sudo_password = sudo_password::load(workspace)?;
     }
     Ok(keyring)
+}
+
+/// Returns the key files that are tried, in this order, if the inventory names none.
+pub(crate) fn default_keys() -> Vec<PathBuf> {
+    ["id_ed25519", "id_ecdsa", "id_rsa"].map(|name| home_dir().join(".ssh").join(name)).into()
 }
 
 fn home_dir() -> PathBuf {

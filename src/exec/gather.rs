@@ -13,7 +13,10 @@ use super::event::{Event, EventSink};
 use crate::facts::task::SECTION_SECONDS;
 use crate::facts::{Facts, Needs, parse_facts, probe_program};
 use crate::plan::{Unreachable, UnreachableKind};
-use crate::transport::{Connection, Dialer, ProbeScript, Prober, SshTarget, TransportError, WriteProtection};
+use crate::secrets::redact::redact_text;
+use crate::transport::{
+    Connection, Dialer, Output, ProbeScript, Prober, SshTarget, TransportError, WriteProtection,
+};
 
 /// The time limit for a probe. A healthy host needs a tenth of a second, but each REST query to a
 /// frozen service takes up to 3 s.
@@ -138,17 +141,28 @@ async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
     let limit = Duration::from_secs(extended(prober, PROBE_TIMEOUT.as_secs()));
     let answer = prober.probe(&text, limit).await.map_err(|e| classify_unreachable(&e))?;
     let mut facts = parse_facts(&answer.output.stdout_text(), needs, &nonce).map_err(|error| {
-        let stderr = answer.output.redacted_error_text();
-        let last: String =
-            stderr.lines().next_back().unwrap_or_default().chars().take(MAX_STDERR_CHARS).collect();
-        let last = if last.is_empty() { "no output on stderr" } else { &last };
-        Unreachable { kind: UnreachableKind::Unreadable, why: format!("{error} ({last})") }
+        let why = format!("{error} ({})", quote_output(&answer.output, &nonce));
+        Unreachable { kind: UnreachableKind::Unreadable, why }
     })?;
     facts.is_protected = answer.protection == WriteProtection::ReadOnly;
     if !facts.is_protected {
         facts.checks.retain(|check, _| !needs.protected_checks.contains(check));
     }
     Ok(facts)
+}
+
+/// Quotes what a node has printed before the first section of a probe, and its last error.
+fn quote_output(output: &Output, nonce: &str) -> String {
+    let (stdout, stderr) = (output.stdout_text(), output.redacted_error_text());
+    let foreign = redact_text(stdout.split(nonce).next().unwrap_or_default());
+    let lines = foreign.lines().filter(|line| line.contains(char::is_alphanumeric)).take(3);
+    let lines = lines.chain(stderr.lines().next_back().filter(|last| !foreign.contains(last)));
+    let quoted: Vec<_> = lines.map(|line| line.chars().take(MAX_STDERR_CHARS).collect::<String>()).collect();
+    if quoted.is_empty() {
+        "it printed nothing".to_owned()
+    } else {
+        format!("it printed: {}", quoted.join(" / "))
+    }
 }
 
 pub(super) fn millis(took: Duration) -> u64 {

@@ -12,9 +12,7 @@ use crate::facts::reading::{GETENT_STATUSES, LOOKUP_STATUSES, NOT_FOUND_STATUS, 
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FactsParseError {
-    #[error(
-        "cannot gather facts: the node's shell printed unexpected output, and the probe output has no identity section"
-    )]
+    #[error("cannot gather facts: the node did not run the probe")]
     NoIdentity,
     /// The ledger or the list of pending restarts is incomplete. Without them, the host would look
     /// as if nothing had ever been applied.

@@ -158,7 +158,7 @@ table! {
         interface: Option<Interface>;
         /// tags for selecting groups of nodes with @TAG
         tags: Vec<Name>;
-        /// roles to add; prefix a role with - to remove it
+        /// roles to add; prefix a role with - to remove it. With "etcd" but not "postgres", the node runs only what is listed
         roles: Vec<RoleChange>;
         /// failure domain: the building or data center; defaults to the `[[site]]` if any node sets this key
         site: Option<Name>;
@@ -228,7 +228,7 @@ table! {
         interface: Option<Interface>;
         /// tags for selecting groups of nodes with @TAG
         tags: Vec<Name>;
-        /// roles to add; prefix a role with - to remove it
+        /// roles to add; prefix a role with - to remove it. With "etcd" but not "postgres", the node runs only what is listed
         roles: Vec<RoleChange>;
         /// failure domain: the building or data center; defaults to the `[[site]]` if any node sets this key
         site: Option<Name>;

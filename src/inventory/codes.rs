@@ -164,9 +164,12 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E067", "A replication slot would receive no changes, or PostgreSQL or Patroni would reject it."),
     (
         "HAC-E060",
-        "The inventory contains a literal secret. Inventories are shared and committed to git, so secrets must be stored separately. The value is never printed.",
+        "The inventory contains a literal secret. Inventories are shared and committed to git, so secrets must be stored separately. The value is never printed. A value counts as a secret if its key names one, unless it is a switch, a path or a plain URL; or if its key mentions one and the value looks random.",
     ),
-    ("HAC-E061", "A secret is used for two purposes, or is set on an object that cannot have one."),
+    (
+        "HAC-E061",
+        "A secret is used for two purposes, or is set on an object or in a key that cannot have one.",
+    ),
     ("HAC-E062", "A recipient of the secrets file is not a public key that age accepts, or is listed twice."),
     ("HAC-E063", "The inventory refers to a secret that has not been set."),
     ("HAC-E065", "A local file that the inventory refers to is missing or unusable."),
@@ -295,6 +298,7 @@ const CODES: &[(&str, &str)] = &[
         "HAC-W116",
         "A data directory is directly below /home. If it is a user's home directory, its owner and mode will change.",
     ),
+    ("HAC-W140", "A key or table has no effect without another setting."),
     ("HAC-W139", "`snapshot_retention_days` in [truenas] has no effect without `runs_on`."),
     ("HAC-W137", "The SFTP repository on TrueNAS is not on a pool, whose paths start with /mnt."),
     ("HAC-W120", "An inventory key or value has a new name. The old name still works."),

@@ -3,11 +3,10 @@
 use std::sync::LazyLock;
 
 use minijinja::value::{Serde, Value};
-use minijinja::{Environment, Error, ErrorKind, UndefinedBehavior, context};
+use minijinja::{Environment, Error, UndefinedBehavior, context};
 use serde_json::Value as Json;
 
 use super::value::parsers;
-use super::value::size::mebibytes;
 
 /// The evaluation budget of one expression. Templates have a much larger budget.
 const FUEL: u64 = 100_000;
@@ -65,10 +64,6 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_fuel(Some(FUEL));
-    environment.add_filter("mib", |size: String| {
-        mebibytes(&size)
-            .ok_or_else(|| Error::new(ErrorKind::InvalidOperation, format!("{size:?} is not a size")))
-    });
     parsers::register(&mut environment);
     environment
 });

@@ -157,7 +157,7 @@ fn fatal_problem(source: &Arc<Source>, document: &Spanned<DeTable<'_>>) -> Optio
         );
         return Some(
             Problem::error(source, "HAC-E006", 0..0, message)
-                .help("see the README for a minimal inventory, and inventories/lab.toml for every table"),
+                .help("delete the file, and write a first inventory with `hacluster init`"),
         );
     }
     let too_many =

@@ -1,10 +1,17 @@
 //! Redacts secrets that are written directly in an inventory, and provides the hint for that mistake.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use toml::de::{DeTable, DeValue};
+
 use super::catalog::Catalog;
 use super::schema::Schema;
 use super::suggest::intended_key;
 use crate::base::printed_command::HACLUSTER;
+use crate::base::problem::MAX_PROBLEMS;
 use crate::secrets::redact::toml_text::{LiteralSecret, redact_toml};
+use crate::secrets::redact::{can_be_secret, is_secret_name};
 
 impl LiteralSecret {
     pub(super) fn help(&self, schema: &Schema) -> String {
@@ -53,23 +60,77 @@ pub fn redacted(text: &str) -> String {
 }
 
 /// Returns the redacted text and the secrets that were found.
+///
+/// The scan knows only the names, because it must also work on invalid TOML. The parsed values then clear its suspects.
 pub(super) fn redact(text: &str) -> (String, Vec<LiteralSecret>) {
     let (mut redacted, mut found) = redact_toml(text, is_built_in_key);
-    for switch in found.extract_if(.., |secret| is_misspelled_switch(secret, text)) {
-        redacted.replace_range(switch.span.clone(), &text[switch.span]);
+    if found.is_empty() {
+        return (redacted, found);
+    }
+    let mut entries = BTreeMap::new();
+    collect_entries(DeTable::parse_recoverable(text).0.get_ref(), &[], &mut entries);
+    let is_cleared = |secret: &mut LiteralSecret| {
+        let entry = entries.range(..=secret.span.start).next_back().map(|(_, entry)| entry);
+        entry.is_some_and(|entry| secret.span.end <= entry.span.end && entry.clears(secret, text))
+    };
+    let cleared: Vec<_> = found.extract_if(.., is_cleared).collect();
+    for span in cleared.into_iter().map(|secret| secret.span) {
+        if found
+            .iter()
+            .take(MAX_PROBLEMS)
+            .all(|other| other.span.end <= span.start || span.end <= other.span.start)
+        {
+            redacted.replace_range(span.clone(), &text[span]);
+        }
     }
     (redacted, found)
 }
 
-/// Returns true for a line such as `set_password = "no"`, whose key only resembles that of a secret.
-fn is_misspelled_switch(secret: &LiteralSecret, text: &str) -> bool {
-    let word = text.get(secret.span.clone()).unwrap_or_default().trim_matches(['"', '\'']).to_lowercase();
-    ["yes", "no", "on", "off", "0", "1", "true", "false"].contains(&word.as_str())
-        && Catalog::built_in()
-            .schema()
-            .keys(&secret.table)
-            .iter()
-            .any(|key| key.name == secret.key && (key.accepts)("true"))
+/// A key, or a value that is neither a table nor a list.
+struct Entry {
+    span: Range<usize>,
+    /// The keys that lead to a value. Empty for a key.
+    path: Vec<String>,
+}
+
+fn collect_entries(table: &DeTable<'_>, path: &[String], entries: &mut BTreeMap<usize, Entry>) {
+    for (key, value) in table {
+        entries.insert(key.span().start, Entry { span: key.span(), path: Vec::new() });
+        let (path, mut pending) = ([path, &[key.get_ref().to_string()]].concat(), vec![value]);
+        while let Some(value) = pending.pop() {
+            match value.get_ref() {
+                DeValue::Table(table) => collect_entries(table, &path, entries),
+                DeValue::Array(items) => pending.extend(items.iter()),
+                _ => {
+                    drop(entries.insert(value.span().start, Entry { span: value.span(), path: path.clone() }))
+                }
+            }
+        }
+    }
+}
+
+impl Entry {
+    fn clears(&self, secret: &LiteralSecret, text: &str) -> bool {
+        let (written, suspect) = (&text[self.span.clone()], &text[secret.span.clone()]);
+        let Some(name) = self.path.last() else { return !secret.table.is_empty() };
+        if written.trim_matches(['"', '\'']) != suspect {
+            return is_secret_name(&secret.key) && !can_be_secret(&secret.key, suspect);
+        }
+        let schema = Catalog::built_in().schema();
+        let typed = |depth: usize| Some((depth, schema.key_at(&self.path[..depth].join("."))?.1));
+        let declared = (1..=self.path.len()).rev().find_map(typed);
+        let declared = declared.filter(|(depth, _)| !schema.is_table(&self.path[..*depth].join(".")));
+        if let Some((depth, key)) = declared {
+            let nest =
+                |value: String, name: &String| format!("{{ {} = {value} }}", toml::Value::from(&**name));
+            let accepts =
+                |value: &str| (key.accepts)(&self.path[depth..].iter().rev().fold(value.to_owned(), nest));
+            if !accepts("\"any text\"") {
+                return accepts(written) || (accepts("true") && !can_be_secret(name, suspect));
+            }
+        }
+        !can_be_secret(if is_secret_name(name) { name } else { &secret.key }, suspect)
+    }
 }
 
 fn is_built_in_key(table: &str, key: &str) -> bool {
@@ -115,6 +176,41 @@ mod tests {
             assert_eq!(redact(text).0, expected);
             assert_eq!(redacted(expected), expected, "redaction is idempotent");
         }
+    }
+
+    #[test]
+    fn the_documented_variables_of_real_applications_are_judged_by_their_values() {
+        let rows = include_str!("../../tests/cases/application_variables.tsv")
+            .lines()
+            .filter(|row| !row.starts_with('#'));
+        for row in rows {
+            let [_, verdict, name, value] = row.split('\t').collect::<Vec<_>>()[..] else { panic!("{row}") };
+            for text in
+                [format!("[[app]]\nenv = {{ {name} = {value} }}"), format!("[app.env]\n\"{name}\" = {value}")]
+            {
+                let (redacted, found) = redact(&text);
+                assert_eq!(
+                    (found.is_empty(), redacted == text),
+                    (verdict == "plain", verdict == "plain"),
+                    "{row}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_value_that_its_type_cannot_use_as_a_secret_is_accepted() {
+        for text in [
+            "[postgres.database.mask]\n\"users.password\" = \"hash\"\n\"users.api_key\" = \"clear\"",
+            "[[postgres.database]]\nmask = { \"auth_user.password\" = \"keep\", \"a.encrypted_password\" = \"hash\" }",
+            "[[app]]\nsecrets = { \"SECRET_KEY_BASE\" = \"secret://rails\" }",
+        ] {
+            assert_eq!(redact(text), (text.to_owned(), Vec::new()));
+        }
+        assert_eq!(
+            redacted("[[app]]\nsecrets = { \"A\" = \"/a/b\" }"),
+            "[[app]]\nsecrets = { \"A\" = \"****\" }"
+        );
     }
 
     #[test]

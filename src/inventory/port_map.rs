@@ -40,6 +40,8 @@ pub(crate) enum Number {
     Setting(&'static str),
     /// Each application on the node has its own port.
     Application,
+    /// Temporary servers take these ports, the first and the last included, on the nodes that also have this role.
+    Temporary(u16, u16, &'static str),
 }
 
 /// One listening port in the port map.
@@ -102,10 +104,15 @@ impl PortRule {
         !matches!(self.number, Number::Ssh) && self.from.iter().any(is_network)
     }
 
+    /// Returns whether a service listens on the port only at times.
+    pub(crate) fn is_temporary(&self) -> bool {
+        matches!(self.number, Number::Temporary(..))
+    }
+
     /// Returns the inventory key that sets the port.
     pub fn key(&self) -> Option<&'static str> {
         match self.number {
-            Number::Fixed(_) | Number::FixedIf(..) | Number::Application => None,
+            Number::Fixed(_) | Number::FixedIf(..) | Number::Application | Number::Temporary(..) => None,
             Number::Ssh => Some("ssh.port"),
             Number::Key(key, _) | Number::Member(key, _) | Number::Setting(key) => Some(key),
         }

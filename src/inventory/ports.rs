@@ -70,6 +70,10 @@ pub(crate) fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<
             };
             members.map(|(at, member)| port(member_port(of(tables), at), service(&member.name))).collect()
         }
+        Number::Temporary(first, last, role) => (first..=last)
+            .filter(|_| host.has(role))
+            .map(|number| port(number, row.service.to_owned()))
+            .collect(),
         Number::FixedIf(_, path, value) if !has_value(tables, path, value) => Vec::new(),
         Number::Fixed(_) | Number::FixedIf(..) | Number::Key(..) | Number::Setting(_) => {
             tables.number(row).map(|number| port(number, row.service.to_owned())).into_iter().collect()
@@ -145,7 +149,9 @@ impl Tables {
 
     /// Returns the `[[firewall.restrict]]` table that applies to a port.
     pub(crate) fn restriction(&self, row: &PortRule) -> Option<&FirewallRestrict> {
-        let number = self.number(row).filter(|_| self.firewall.enabled.on() && row.can_be_restricted())?;
+        // A branch has the data of the cluster, so it admits the same clients.
+        let number = if row.is_temporary() { Some(self.postgres.port) } else { self.number(row) };
+        let number = number.filter(|_| self.firewall.enabled.on() && row.can_be_restricted())?;
         self.firewall.restrict.iter().find(|restriction| restriction.port == number)
     }
 }

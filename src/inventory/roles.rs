@@ -18,8 +18,19 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
         METRICS_GATEWAY => tables.is_monitored(),
         _ => false,
     };
+    // Every node has etcd by default, so naming it without the database describes a witness.
+    let is_named = |role| explicit(role) == Some(true);
+    let is_witness = is_named("etcd") && !is_named("postgres") && !is_named("patroni");
+    let is_kubernetes = is_named("k3s") || is_named("k3s_agent");
+    let is_withheld = |role: &str| match role {
+        "postgres" | "patroni" => is_witness,
+        "keepalived" => is_witness && !(is_named("k3s") && tables.vip.kubernetes.is_some()),
+        "k3s" => is_witness && !is_kubernetes,
+        _ => false,
+    };
     let built_in = RULES.iter().filter(|(role, is_default)| {
-        explicit(role).unwrap_or_else(|| is_default(tables, node) || is_dependency(role))
+        explicit(role)
+            .unwrap_or_else(|| !is_withheld(role) && (is_default(tables, node) || is_dependency(role)))
     });
     let mut roles: Vec<&'static str> = built_in.map(|(role, _)| *role).collect();
     // A K3s agent never holds the Kubernetes API VIP, so it runs keepalived only if it also hosts the
@@ -29,7 +40,7 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
     roles.retain(|role| !agent || !is_server_role(role));
     let kubernetes = agent || roles.contains(&"k3s");
     roles.retain(|role| kubernetes || !IN_KUBERNETES.contains(role));
-    with_component_roles(roles, tables, node, explicit)
+    with_component_roles(roles, tables, node, explicit, is_witness)
 }
 
 /// Adds the roles of the declared components. `explicit` returns the node's own setting for a role.
@@ -38,6 +49,7 @@ fn with_component_roles(
     tables: &Tables,
     node: &NodeAttributes<'_>,
     explicit: impl Fn(&str) -> Option<bool>,
+    is_witness: bool,
 ) -> Vec<&'static str> {
     // A component can be placed by the role of a later component, so repeat until no role is added.
     let mut count = 0;
@@ -55,7 +67,8 @@ fn with_component_roles(
                 .filter(|(_, role)| !tables.catalog.is_taken(role))
                 .filter(|(key, role)| explicit(role).unwrap_or_else(|| is_selected(key)));
             let assigned: Vec<_> = assigned.map(|(_, role)| role).collect();
-            let is_default = || !assigned.is_empty() || is_placed_on(component, tables, node, &roles);
+            let is_default =
+                || !assigned.is_empty() || is_placed_on(component, tables, node, &roles, is_witness);
             if explicit(component.name).unwrap_or_else(is_default) {
                 for role in [component.name].into_iter().chain(assigned) {
                     if !roles.contains(&role) {
@@ -69,14 +82,20 @@ fn with_component_roles(
 }
 
 /// Returns true if `component` is placed on a node that already has `roles`.
-fn is_placed_on(component: &Declaration, tables: &Tables, node: &NodeAttributes<'_>, roles: &[&str]) -> bool {
+fn is_placed_on(
+    component: &Declaration,
+    tables: &Tables,
+    node: &NodeAttributes<'_>,
+    roles: &[&str],
+    is_witness: bool,
+) -> bool {
     let table = tables.of(component);
     let named = |word: &str| selects(word, node, roles);
     component.is_enabled_by(table)
         && Declaration::names(table, named).unwrap_or_else(|| match component.placement {
             Placement::All => true,
-            Placement::Nodes => !node.is_nas,
-            Placement::First(count) => !node.is_nas && node.index < count,
+            Placement::Nodes => !node.is_nas && !is_witness,
+            Placement::First(count) => !node.is_nas && !is_witness && node.index < count,
             Placement::With(word) => has_role_or_tag(word, node, roles),
         })
 }

@@ -222,7 +222,7 @@ impl Tables {
         match row.number {
             Number::Fixed(number) | Number::FixedIf(number, ..) => Some(number),
             Number::Ssh => Some(self.ssh.port),
-            Number::Application => None,
+            Number::Application | Number::Temporary(..) => None,
             Number::Key(_, of) => of(self),
             Number::Member(_, of) => Some(of(self)),
             Number::Setting(path) => {

@@ -50,6 +50,7 @@ fn closed_connection_and_timeout_have_different_hints() {
         probe_timeout: Duration::ZERO,
         via: None,
         proxy_command: None,
+        key_alias: None,
     };
     let message = |why: &str| unreachable_error(&target, why).to_string();
     assert!(message("connection reset by peer").contains("sshd closed the connection"));

@@ -11,7 +11,7 @@ use russh::{AlgorithmKind, cipher};
 use super::error::{ChangedKey, TransportError, UnknownKey, unreachable_error};
 use super::fingerprint;
 use super::identity::unix_time;
-use super::known_hosts::{HostKeyVerdict, KnownHostName, KnownHosts, PinnedKey};
+use super::known_hosts::{HostKeyVerdict, KnownHosts, PinnedKey};
 use super::notes::ConnectionNotes;
 use super::offered_key::OfferedKey;
 use super::pin::pin_host_key;
@@ -89,7 +89,7 @@ fn host_key_algorithms(pins: &[PinnedKey]) -> Vec<Algorithm> {
 }
 
 fn read_known_hosts(target: &SshTarget) -> Result<KnownHosts, TransportError> {
-    let host = KnownHostName::new(&target.address, target.port);
+    let host = target.known_host_name();
     KnownHosts::read(&target.known_hosts, host).map_err(|(file, error)| TransportError::Io {
         node: target.name.clone(),
         what: format!("read {}", file.display()),

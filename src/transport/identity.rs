@@ -53,6 +53,8 @@ pub enum KeyFile {
     Absent,
     Open(SshIdentity),
     Locked(LockedKey),
+    /// The key is on a hardware token, so only an agent can use it.
+    Hardware(PublicKey),
 }
 
 /// The reason why a key file cannot be used. The ssh client rejects such files too.
@@ -96,10 +98,13 @@ pub fn read_key_file(path: &Path) -> Result<KeyFile, KeyError> {
         let fix = "convert the key to OpenSSH format with `puttygen FILE -O private-openssh -o NEW`";
         return Err(unusable("the key is in PuTTY format".into(), fix));
     }
+    let public = PrivateKey::from_openssh(text.expose()).ok().map(|key| key.public_key().clone());
+    if let Some(public) = public.clone().filter(|key| key.algorithm().as_str().starts_with("sk-")) {
+        return Ok(KeyFile::Hardware(public));
+    }
     match keys::decode_secret_key(text.expose(), None) {
-        Ok(key) => SshIdentity::new(path, key).map(KeyFile::Open),
+        Ok(key) => Ok(KeyFile::Open(SshIdentity::new(path, key))),
         Err(keys::Error::KeyIsEncrypted) => {
-            let public = PrivateKey::from_openssh(text.expose()).ok().map(|key| key.public_key().clone());
             let public = public.or_else(|| keys::load_public_key(companion_path(path, ".pub")).ok());
             Ok(KeyFile::Locked(LockedKey { path: path.to_owned(), public, text }))
         }
@@ -122,25 +127,36 @@ impl LockedKey {
         let wrong = || KeyError::WrongPassphrase { path: self.path.clone() };
         let key = keys::decode_secret_key(self.text.expose(), Some(passphrase.expose()));
         let key = key.ok().filter(|key| !key.is_encrypted()).ok_or_else(wrong)?;
-        SshIdentity::new(&self.path, key)
+        Ok(SshIdentity::new(&self.path, key))
     }
 }
 
 impl SshIdentity {
-    fn new(path: &Path, key: PrivateKey) -> Result<Self, KeyError> {
-        if key.algorithm().as_str().starts_with("sk-") {
-            return Err(KeyError::Unusable {
-                path: path.to_owned(),
-                why: "the key is stored on a hardware security key, which requires an SSH agent".into(),
-                fix: format!("start an agent (`eval $(ssh-agent)`), then run `ssh-add {}`", path.display()),
-            });
+    fn new(path: &Path, key: PrivateKey) -> Self {
+        let mut identity = Self { path: path.to_owned(), key: Arc::new(key), certificate: None };
+        if let Ok(certificate) = Certificate::read_file(&companion_path(path, "-cert.pub")) {
+            identity.set_certificate(certificate);
         }
-        let certificate = Certificate::read_file(&companion_path(path, "-cert.pub")).ok();
-        let certificate = certificate.map(|certificate| {
-            certificate::verify_user_certificate(&certificate, key.public_key().key_data(), unix_time())?;
-            Ok(Arc::new(certificate))
-        });
-        Ok(Self { path: path.to_owned(), key: Arc::new(key), certificate })
+        identity
+    }
+
+    fn set_certificate(&mut self, certificate: Certificate) {
+        let key = self.key.public_key().key_data();
+        let verdict = certificate::verify_user_certificate(&certificate, key, unix_time());
+        self.certificate = Some(verdict.map(|()| Arc::new(certificate)));
+    }
+}
+
+impl Keyring {
+    /// Offers each of these certificates with the key file that it certifies.
+    pub fn add_certificates(&mut self, files: &[PathBuf]) {
+        for certificate in files.iter().rev().filter_map(|file| Certificate::read_file(file).ok()) {
+            let is_certified =
+                |one: &&mut SshIdentity| one.key.public_key().key_data() == certificate.public_key();
+            if let Some(identity) = self.identities.iter_mut().find(is_certified) {
+                identity.set_certificate(certificate);
+            }
+        }
     }
 }
 

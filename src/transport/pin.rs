@@ -11,7 +11,6 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha1::Sha1;
 
 use super::host_pattern;
-use super::known_hosts::KnownHostName;
 use super::offered_key::OfferedKey;
 use super::target::SshTarget;
 use crate::base::plain_file::without_bom;
@@ -22,7 +21,7 @@ const SALT_LEN: usize = 20;
 
 /// Makes `key` the only key that `file` pins for `target`. The file is replaced atomically.
 pub fn pin_host_key(target: &SshTarget, file: &Path, key: &OfferedKey) -> io::Result<()> {
-    write_pin(file, &KnownHostName::new(&target.address, target.port).to_string(), key)
+    write_pin(file, &target.known_host_name().to_string(), key)
 }
 
 fn write_pin(file: &Path, host: &str, key: &OfferedKey) -> io::Result<()> {

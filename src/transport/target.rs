@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::identity::Keyring;
+use super::known_hosts::KnownHostName;
 
 /// The SSH connection settings of one host.
 #[derive(Debug, Clone)]
@@ -19,6 +20,8 @@ pub struct SshTarget {
     pub keyring: Arc<Keyring>,
     /// The known-hosts files. All are consulted, and new pins are written to the first.
     pub known_hosts: Vec<PathBuf>,
+    /// The name of the host in those files, instead of its address and port.
+    pub key_alias: Option<String>,
     /// Whether to pin the key of an unknown host automatically, like ssh's `accept-new`.
     pub accept_new: bool,
     /// The timeout for the key exchange and login together, and separately for opening a channel.
@@ -35,11 +38,18 @@ pub struct SshTarget {
 impl SshTarget {
     /// Returns the chain of `user@address:port` hops that identifies a connection. Targets with the
     /// same route count as the same host.
-    pub(super) fn route(&self) -> String {
+    pub(crate) fn route(&self) -> String {
         let before = self.via.as_ref().map(|via| format!("{} > ", via.route()));
         let before =
             self.proxy_command.as_ref().map(|command| format!("{command} > ")).or(before).unwrap_or_default();
         format!("{before}{}@{}", self.user, self.peer())
+    }
+
+    pub(super) fn known_host_name(&self) -> KnownHostName {
+        match &self.key_alias {
+            Some(alias) => KnownHostName::new(alias, 22),
+            None => KnownHostName::new(&self.address, self.port),
+        }
     }
 
     /// Returns `address:port`, with brackets around an IPv6 address.
@@ -84,6 +94,7 @@ mod tests {
             probe_timeout: Duration::ZERO,
             via: None,
             proxy_command: None,
+            key_alias: None,
         };
         assert_eq!(target.peer(), "[fd00::1]:22");
         let behind = SshTarget { address: "n2".into(), via: Some(Arc::new(target.clone())), ..target };

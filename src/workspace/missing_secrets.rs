@@ -183,10 +183,7 @@ impl Workspace {
         let mut names: Vec<&str> = missing.iter().map(|(name, _)| name.as_str()).collect();
         names.sort_unstable();
         names.dedup();
-        if names.is_empty() {
-            return Ok(());
-        }
-        for (host, facts) in &observed.facts {
+        for (host, facts) in observed.facts.iter().filter(|_| !names.is_empty()) {
             let ledger = observed.read_ledger(facts).unwrap_or_default();
             let was_applied = |(name, id): &&(String, String)| {
                 // A component may have started to use a secret that was not needed before.
@@ -199,7 +196,13 @@ impl Workspace {
             }
         }
         let stored: Vec<&str> = secrets.iter().map(|(name, _)| name).collect();
-        Problems::check(self.unknown_secret_problems(&names, &stored))?;
+        let referred = self.inventory.secrets_referred();
+        let absent: Vec<&str> =
+            referred.iter().map(|one| &*one.name).filter(|name| secrets.get(name).is_none()).collect();
+        Problems::check(self.unknown_secret_problems(&absent, &stored))?;
+        if names.is_empty() {
+            return Ok(());
+        }
         self.add_generated_secrets(secrets.as_ref().clone(), &names, ui)
     }
 

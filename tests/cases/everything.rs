@@ -25,6 +25,7 @@ pub(crate) fn everything() -> Needs {
         needs.groups.insert(name.to_owned());
         needs.sysctls.insert(format!("vm.{name}"));
         let endpoint = EtcdEndpoint {
+            peer_url: String::new(),
             client_url: "https://127.0.0.1:2479".to_owned(),
             metrics_url: "http://127.0.0.1:2481".to_owned(),
             data: "/var/lib/the etcd".to_owned(),

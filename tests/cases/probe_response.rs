@@ -86,6 +86,7 @@ pub(super) fn parse_facts(sections: &Table, needs: &Needs) -> Result<Facts, Fact
     for name in sections.keys() {
         if let Some(member) = name.strip_prefix("etcd:") {
             needs.services.etcd.entry(member.to_owned()).or_insert_with(|| EtcdEndpoint {
+                peer_url: String::new(),
                 client_url: String::new(),
                 metrics_url: String::new(),
                 data: String::new(),

@@ -92,7 +92,7 @@ impl Backlog {
         let usual = match drill.start_state {
             StartState::FreshWithContainers => 500.0,
             state if state.has_phases() => 350.0,
-            StartState::Bare | StartState::Bookworm | StartState::Fresh => 350.0,
+            StartState::Bare | StartState::Bookworm | StartState::Forky | StartState::Fresh => 350.0,
             _ if drill.modifies_hosts => 150.0,
             _ => 45.0,
         };

@@ -19,6 +19,8 @@ pub enum StartState {
     Bare,
     /// Minimal Debian 12 hosts.
     Bookworm,
+    /// Minimal hosts with Debian testing.
+    Forky,
     /// New hosts on which the packages of the database stack are installed.
     Fresh,
     /// Like `Fresh`, with hosts that can run containers.
@@ -57,7 +59,9 @@ impl StartState {
     /// Returns `None` for the states without a cluster.
     pub fn fixture(self) -> Option<Fixture> {
         let (name, parent, build): (_, _, fn(&mut Stage) -> Result) = match self {
-            Self::Bare | Self::Bookworm | Self::Fresh | Self::FreshWithContainers => return None,
+            Self::Bare | Self::Bookworm | Self::Forky | Self::Fresh | Self::FreshWithContainers => {
+                return None;
+            }
             Self::Applied => ("applied", Self::Fresh, |stage| stage.apply().map(drop)),
             Self::Synchronous => ("synchronous", Self::Applied, enable_synchronous_replication),
             Self::Backups => ("backups", Self::Applied, fixtures::enable_backups),
@@ -81,6 +85,7 @@ impl StartState {
         match self {
             Self::Bare => HostOs::BareTrixie,
             Self::Bookworm => HostOs::Bookworm,
+            Self::Forky => HostOs::Forky,
             Self::FreshWithContainers | Self::Kubernetes => HostOs::TrixieWithContainers,
             _ => HostOs::Trixie,
         }

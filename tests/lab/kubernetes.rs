@@ -16,13 +16,8 @@ const K3S_IMAGE_PREFIX: &str = "docker.io/rancher/";
 /// Extra playbook steps that prepare lab hosts before the real K3s starts.
 const REAL_K3S_STEPS: &str = r#"
 [[step]]
-name      = "folders"
-each      = "['/etc/rancher/k3s/config.yaml.d', '/var/lib/rancher/k3s/agent/images']"
-directory = { path = "{{ it }}" }
-
-[[step]]
-name = "ready for K3s"
-file = { path = "/etc/rancher/k3s/config.yaml.d/lab.yaml", content = "kubelet-arg+: [fail-cgroupv1=false]\n" }
+name      = "ready for K3s"
+directory = { path = "/var/lib/rancher/k3s/agent/images" }
 
 [[step]]
 name     = "more for K3s"

@@ -37,6 +37,8 @@ pub enum HostOs {
     /// Like `Trixie`, with support for running containers.
     TrixieWithContainers,
     Bookworm,
+    /// Debian testing.
+    Forky,
 }
 
 /// A handle to one lab: the control script, its directories and its network namespace.
@@ -74,6 +76,7 @@ impl Lab {
             HostOs::BareTrixie | HostOs::Trixie => ("trixie", "0"),
             HostOs::TrixieWithContainers => ("trixie", "1"),
             HostOs::Bookworm => ("bookworm", "0"),
+            HostOs::Forky => ("forky", "0"),
         };
         // A disk in memory would count against the memory limit of a host that runs containers.
         let call = if containers == "1" { call.env("HACLUSTER_LAB_STORE", "volume") } else { call };

@@ -72,6 +72,7 @@ async fn connect_to_hosts(cache: &Path) -> Result<BTreeMap<String, Arc<Connectio
         probe_timeout: Duration::ZERO,
         via: None,
         proxy_command: None,
+        key_alias: None,
     };
     let reached = connect(&HOSTS.map(target), &()).await;
     if reached.failed.is_empty() { Ok(reached.ok) } else { Err(format!("{:?}", reached.failed)) }

@@ -1,5 +1,6 @@
 """Tests of the recorder's and the inspector's parsers."""
 
+import os
 import tempfile
 import unittest
 from pathlib import Path
@@ -7,9 +8,9 @@ from unittest import mock
 
 from hacluster_node.inspector import journal
 from hacluster_node.inspector.openpgp import keyring_expiry
+from hacluster_node.recorder import member, wal
 from hacluster_node.recorder import statements as recorder_statements
 from hacluster_node.recorder import store as recorder_store
-from hacluster_node.recorder import wal
 from hacluster_node.recorder.sql import without_strings
 
 
@@ -20,6 +21,12 @@ def record(manager, xid, position, description):
 class RecorderTest(unittest.TestCase):
     def setUp(self):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_the_pid_file_of_a_dead_server_does_not_make_a_primary(self):
+        self.enterContext(mock.patch.object(member, "data_directory", return_value=self.directory))
+        for pid, is_primary in [(os.getpid(), True), (1 << 23, False), (-os.getpgrp(), False)]:
+            (self.directory / "postmaster.pid").write_text(f"{pid}\n/data\n")
+            self.assertEqual(member.is_primary(), is_primary)
 
     def test_only_wal_after_the_fork_has_diverged(self):
         primary, end = wal.parse_history(3, "1\t0/10\treason\n"), wal.OPEN_END

@@ -43,6 +43,13 @@ fn a_backup_of_an_earlier_release_restores() {
     run_with_modules(&["cases.py", "Released"], &[("HACLUSTER_RELEASED_DATA", path)]);
 }
 
+/// `HACLUSTER_UNDO_SEED` and `HACLUSTER_UNDO_ROUNDS` select other random transactions.
+#[test]
+fn an_undo_restores_exactly_the_rows_of_a_transaction() {
+    let program = conda_program("postgresql", "18.6", POSTGRESQL_SHA256);
+    run_with_modules(&["undo.py"], &[("HACLUSTER_POSTGRES", program.trim_end_matches("/postgresql"))]);
+}
+
 #[test]
 fn a_database_with_every_kind_of_object_is_assessed_dumped_and_masked() {
     let program = conda_program("postgresql", "18.6", POSTGRESQL_SHA256);

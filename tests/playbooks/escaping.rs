@@ -351,6 +351,25 @@ fn a_string_that_a_key_does_not_accept_is_refused_at_its_line() {
 }
 
 #[test]
+fn a_reference_to_a_secret_is_resolved_or_refused() {
+    let (base, mut resolving) = (full_inventory(), Vec::new());
+    for (path, accepts) in leaf_keys() {
+        // A key that also takes other text must either refuse the reference, or know references.
+        let takes_text = |shape: &&fn(&str) -> Value| {
+            ["a", "secret://a"].iter().all(|text| accepts(&shape(text).to_string()))
+        };
+        let shapes: [fn(&str) -> Value; 4] = [SHAPES[0], SHAPES[1], SHAPES[2], |text| entry("A", text)];
+        let Some(shape) = shapes.iter().find(takes_text) else { continue };
+        let mut document = base.clone();
+        set_value(&mut document, &path, &shape("secret://zq"));
+        if !errors(&document).iter().any(|error| is_at_tag(error, "secret://zq")) {
+            resolving.push(path);
+        }
+    }
+    assert_eq!(resolving, ["app.env", "app.files", "app.build_args", "compose.env"]);
+}
+
+#[test]
 fn a_secret_is_refused_by_name_or_arrives_unchanged() {
     with_seeds(|random| {
         let mut arrived = BTreeSet::new();

@@ -44,6 +44,7 @@ cloudflare = { enabled = true }
 app = { enabled = true, image = "example.org/app:1", migrate = ["up"] }
 backup = { enabled = true, host = "nas", offsite = "04:00" }
 backup_copy = { enabled = true }
+branches = { enabled = true }
 data_backup = { enabled = true }
 redis = { hosts = ["node1", "node2", "node3"], persistence = "1s" }
 sentinel = { enabled = true }
@@ -87,11 +88,11 @@ const OFFICE: &str =
     "name = \"office1\"\naddress = \"10.77.0.11\"\nroles = [\"-etcd\"]\nfailover_priority = 0";
 
 /// An alternative value for each key, which is either valid or rejected by a validation rule.
-const ALTERNATIVE_VALUES: &str = include_str!("../cases/words.toml");
+pub(super) const ALTERNATIVE_VALUES: &str = include_str!("../cases/words.toml");
 
 /// The keys that affect no resource, host or validation rule, each with the purpose that it serves
 /// instead.
-const EXEMPT_KEYS: &[(&str, &str)] = &[
+pub(super) const EXEMPT_KEYS: &[(&str, &str)] = &[
     ("cluster.acknowledged_warnings", "which warnings are printed"),
     ("cluster.extends", "which file supplies further keys"),
     ("ssh.sudo", "how commands become root"),
@@ -136,7 +137,7 @@ const EXEMPT_KEYS: &[(&str, &str)] = &[
 
 /// The rendered form of each resource of an inventory, by resource ID. The empty ID holds the
 /// hosts.
-struct RenderedEffects(BTreeMap<String, String>);
+pub(super) struct RenderedEffects(BTreeMap<String, String>);
 
 impl RenderedEffects {
     /// Builds the cluster for an inventory, or returns its validation errors.
@@ -145,7 +146,7 @@ impl RenderedEffects {
         Ok(Cluster::with_secrets(inventory, secrets))
     }
 
-    fn describe_hosts(cluster: &Cluster) -> String {
+    pub(super) fn describe_hosts(cluster: &Cluster) -> String {
         let describe = |host: &Host| {
             format!(
                 "{} {} {} {} {:?} {:?}\n",

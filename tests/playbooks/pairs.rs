@@ -6,6 +6,7 @@
 
 mod covering;
 mod factors;
+mod ignored_keys;
 mod project;
 mod refusals;
 mod rendering;

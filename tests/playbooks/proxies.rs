@@ -186,9 +186,11 @@ fn only_startup_settings_restart_a_service() {
 #[test]
 fn startup_options_are_not_ignored() {
     let cluster = cluster("");
-    let tracked = "track_extra_parameters = IntervalStyle,default_transaction_read_only";
-    assert_lines(&cluster.file_text(INI), &["ignore_startup_parameters = extra_float_digits", tracked]);
+    let tracked = "track_extra_parameters = IntervalStyle,default_transaction_read_only,extra_float_digits";
+    assert_lines(&cluster.file_text(INI), &[tracked]);
+    assert!(!cluster.file_text(INI).contains("ignore_startup_parameters"));
     let old = cluster.file_text_with_facts(INI, |facts| set_os(&mut facts.identity, DEBIAN_12));
+    assert_lines(&old, &["ignore_startup_parameters = extra_float_digits"]);
     assert!(!old.contains("track_extra_parameters") && !old.contains("max_prepared_statements"), "{old}");
 }
 

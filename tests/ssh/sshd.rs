@@ -98,6 +98,7 @@ impl TestSshd {
             probe_timeout: Duration::ZERO,
             via: None,
             proxy_command: None,
+            key_alias: None,
         }
     }
 

@@ -197,6 +197,7 @@ async fn closed_or_unresponsive_port_is_reported_as_unreachable() {
             user: "root".into(),
             keyring: Arc::default(),
             known_hosts: vec!["/nonexistent".into()],
+            key_alias: None,
             accept_new: false,
             connect_timeout: Duration::from_millis(200),
             probe_timeout: Duration::ZERO,

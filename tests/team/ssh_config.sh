@@ -14,7 +14,7 @@ configure() { printf '%s\n' 'Match originalhost first' "$@" >included; }
 
 mkdir .ssh
 printf '%s\n' "Include $HOME/included" 'Host first' 'User robot' 'Port 2222' 'Host gate' 'User admin' \
-    'Host *' 'HostName 127.0.0.1' 'IdentityFile %d/key' >.ssh/config
+    'Host *' 'HostName 127.0.0.1' "IdentityFile \${HOME}/key" >.ssh/config
 create_project 'host_keys = "accept-new"'
 sed -i 's/"127.0.0.1"/"first"/' cluster.toml
 expect 1 hacluster exec true

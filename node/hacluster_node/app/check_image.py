@@ -5,27 +5,16 @@ import os
 import sys
 from pathlib import Path
 
-from hacluster_node.common import Failure, attempts, execute, exit_on, write_durably
+from hacluster_node.common import Failure, exit_on, run, write_durably
 
 from .container import Settings, image_volumes, inspect, unmapped_volume_error, unmapped_volumes
 from .images import pull_image
 
-CRICTL = ["/usr/local/bin/k3s", "crictl"]
-K3S_IMAGES = Path("/var/lib/rancher/k3s/agent/images")
-IMPORT_SECONDS = 120
-
 
 def kubernetes_volumes(settings: Settings) -> set[str]:
-    image = settings["image"]
-    # K3s imports the archives of an offline bundle in the background.
-    is_bundled = any(K3S_IMAGES.glob(f"{settings['name']}.images.*"))
-    for _ in attempts(IMPORT_SECONDS, 1):
-        if (found := execute(*CRICTL, "inspecti", "--output=json", image)).returncode == 0:
-            config = json.loads(found.stdout)["info"]["imageSpec"].get("config", {})
-            return set(map(os.path.normpath, config.get("Volumes") or {}))
-        if not is_bundled and (found := execute(*CRICTL, "pull", image)).returncode:
-            break
-    raise Failure(f"cannot pull {image}: {found.stderr.strip().splitlines()[-1]}")
+    """The step for the images has stored this one."""
+    found = json.loads(run("/usr/local/bin/k3s", "crictl", "inspecti", "--output=json", settings["image"]))
+    return set(map(os.path.normpath, found["info"]["imageSpec"].get("config", {}).get("Volumes") or {}))
 
 
 def nomad_volumes(settings: Settings) -> set[str]:

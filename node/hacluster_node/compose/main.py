@@ -39,7 +39,8 @@ HANDOVER_SECONDS = 60
 HEALTH_SECONDS = 240
 ARCHIVE_NAME = r"\d{8}T\d{6}Z_[a-z0-9-]+\.tar\.gz"
 # Mounts of these paths hold no data of a project.
-SYSTEM_PATHS = ["/dev", "/proc", "/run", "/sys", "/tmp", "/var/run", "/var/lib/docker", "/lib/modules"]
+SYSTEM_PATHS = ["/dev", "/proc", "/run", "/sys", "/tmp", "/var/run", "/lib/modules"]
+SYSTEM_PATHS += ["/var/lib/docker/containers", "/var/lib/docker/volumes"]
 SYSTEM_PATHS += ["/etc/localtime", "/etc/timezone", "/etc/hosts", "/etc/resolv.conf", "/etc/machine-id"]
 
 
@@ -252,7 +253,7 @@ class Project:
         mounts = self.writable_mounts(config, "bind")
         for path in sorted(mounts):
             if Path(path) == self.directory or not (
-                is_below(os.path.realpath(path), covered) or Path(path).is_socket()
+                is_below(os.path.realpath(path), covered) or Path(path).is_socket() or path == "/var/lib/docker"
             ):
                 print(path)
         for volume in inspect("volume", *self.mounted_volumes(config)):

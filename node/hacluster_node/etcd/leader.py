@@ -11,7 +11,7 @@ from hacluster_node.patroni.client import is_primary
 
 from .client import PKI, etcdctl, member_states
 
-CERTIFICATE = f"{PKI}/client"
+CERTIFICATE = f"{PKI}/etcdctl"
 
 
 def choose_transfer(states: list[Json], own: tuple[str, ...]) -> tuple[str, str] | None:

@@ -31,13 +31,17 @@ class AgentError(Failure):
         self.hints = list(hints)
 
 
+class Interrupted(AgentError):
+    """The session was cancelled."""
+
+
 def cancel() -> None:
     _cancelled.set()
 
 
 def raise_if_cancelled() -> None:
     if _cancelled.is_set() and not _shielded:
-        raise AgentError("interrupted")
+        raise Interrupted("interrupted")
 
 
 @contextlib.contextmanager

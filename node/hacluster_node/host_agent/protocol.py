@@ -14,7 +14,9 @@ import threading
 import time
 from collections.abc import Callable
 
-from .process import AgentError, Json, cancel, shielded
+from hacluster_node.common import Failure
+
+from .process import Json, cancel, shielded
 
 # The same limit as the host's lock.
 SILENCE_SECONDS = 30
@@ -56,20 +58,22 @@ def read_requests(requests: "queue.SimpleQueue[Json]") -> None:
     requests.put(end)
 
 
-def serve(handler: object, clean_up: Callable[[bool], str | None] = lambda _: None) -> None:
+def serve(handler: object, clean_up: Callable[[bool], str | None] = lambda _: None, *errors: type[Exception]) -> None:
     """Calls the method of `handler` that each request names.
 
     `clean_up` runs last. Its argument is whether hacluster is still connected, and it may return a warning.
+    `errors` are further exceptions that fail only a request.
     """
     signal.signal(signal.SIGHUP, lambda *_: None)
     requests: queue.SimpleQueue[Json] = queue.SimpleQueue()
     threading.Thread(target=read_requests, args=[requests], daemon=True).start()
     request: Json = {}
+    failures: tuple[type[Exception], ...] = (Failure, OSError, *errors)
     try:
         while (request := requests.get())["request"] != "end":
             try:
                 send({"result": getattr(handler, request.pop("request"))(**request)})
-            except (AgentError, OSError) as error:
+            except failures as error:
                 send({"error": str(error), "hints": getattr(error, "hints", [])})
     finally:
         with shielded():

@@ -62,7 +62,13 @@ def expire_by_age(days: int, *options: str) -> str:
     older = [backup for backup in list_backups(*options) if backup["kind"] == "full" and backup["completed"] < start]
     if (usable := [backup for backup in older if backup["is_usable"]]) and not older[-1]["is_usable"]:
         options += keep_for(int(time.time() - usable[-1]["completed"]) // DAY + 1)
-    return pgbackrest(*options, "expire")
+    try:
+        return pgbackrest(*options, "expire")
+    except CommandError as error:
+        if "contains invalid page checksum" not in str(error):
+            raise
+    # Since 2.60, pgBackRest protects the older backups, but none of those is usable.
+    return pgbackrest(*options, "--no-checksum-page-error", "expire")
 
 
 def keep_for(days: int) -> tuple[str, str]:

@@ -163,18 +163,19 @@ class MaskedExport:
 
     def _compress(self) -> Generator[bytes, None, None]:
         compressor, piece = zlib.compressobj(1), b""
-        for data in self._script():
+        for data in self.script():
             piece += compressor.compress(data)
             if len(piece) >= PIECE_BYTES:
                 yield piece
                 piece = b""
         yield piece + compressor.flush()
 
-    def _script(self) -> Iterator[bytes]:
+    def script(self, *options: str) -> Iterator[bytes]:
+        """The options are those of pg_dump for the definitions."""
         dump = ["pg_dump", "--encoding=UTF8", "--no-publications", "--no-subscriptions", "--no-tablespaces"]
         # Large objects cannot be masked.
         dump.append("--no-blobs")
-        yield from self._output([*dump, "--section=pre-data"])
+        yield from self._output([*dump, *options, "--section=pre-data"])
         yield from self._output([*dump, "--section=data", *(f"--exclude-table-data={name}" for name in self.copies)])
         for table, (names, values) in self.copies.items():
             yield f"COPY {table} ({names}) FROM stdin;\n".encode()

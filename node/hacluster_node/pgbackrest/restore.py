@@ -113,11 +113,8 @@ class Restore:
         """Leaves the copy running with `script`, which dumps a table from it. Returns the script's path."""
         server = self._server()
         server.serve_beside(port)
-        path = server.work / "dump-table"
-        path.write_text(f"export PGPORT={port} PATH={server.instance.program('')}:$PATH\n{script}")
-        path.chmod(0o644)
         self.server = None
-        return str(path)
+        return server.write_dump_script(port, script)
 
     def plan_export(self, database: str, rules: dict[str, str]) -> Json:
         """Checks masking rules against the recovered data."""

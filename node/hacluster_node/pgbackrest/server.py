@@ -39,21 +39,26 @@ FATAL_ERROR = re.compile(r"^.*(?:FATAL|PANIC): (?! *the database system is).*|ER
 
 
 class RecoveryServer:
-    def __init__(self, copy: Copy, progress: Progress, *unit_properties: str) -> None:
+    def __init__(
+        self, copy: Copy, progress: Progress, *unit_properties: str, place: tuple[str, Path] | None = None
+    ) -> None:
+        """`place` is a unit and its work directory, which may be in use. The default place is emptied."""
         self.copy, self.instance, self.progress = copy, copy.instance, progress
         self.unit_properties = unit_properties
-        self.unit = "postgres-beside" if copy.root else "hacluster-recovery"
-        # Owned by root, because systemd opens the log as root.
-        self.work = Path("/var/lib/hacluster", self.unit)
+        unit = "postgres-beside" if copy.root else "hacluster-recovery"
+        # Root owns the work directory, because systemd opens the log as root.
+        self.unit, self.work = place or (unit, Path("/var/lib/hacluster", unit))
         self.scratch = self.work / "scratch"
         self.log = self.work / "log"
         self.settings: dict[str, str] = {}
         self.last_commit: float | None = None
         self.child: subprocess.Popen[bytes] | None = None
-        remove_tree(self.work)
-        self.work.mkdir(parents=True)
-        self.work.chmod(0o755)
-        make_directory(self.scratch)
+        if not place:
+            remove_tree(self.work)
+        if not self.work.exists():
+            self.work.mkdir(parents=True)
+            self.work.chmod(0o755)
+            make_directory(self.scratch)
 
     def _pgbackrest(self) -> list[str]:
         # The live server archives through the default spool and locks, and a restore empties the spool.
@@ -165,9 +170,20 @@ class RecoveryServer:
         cleanup = f"ExecStopPost=+/usr/bin/nsenter -t 1 -m rm -rf --one-file-system {self.copy.root} {self.work}"
         if not self._run_until(ACCEPTING, f"ReadWritePaths={SOCKETS}", cleanup):
             raise AgentError(f"the restored copy did not start on port {port}")
+        self.detach()
+
+    def detach(self) -> None:
+        """Leaves the unit running on its own."""
         if self.child:
             self.child.kill()
             self.child.wait()
+
+    def write_dump_script(self, port: int, script: str, sockets: str = SOCKETS) -> str:
+        """Installs `script`, which dumps a table from this server, and returns its path."""
+        path = self.work / "dump-table"
+        path.write_text(f"export PGHOST={sockets} PGPORT={port} PATH={self.instance.program('')}:$PATH\n{script}")
+        path.chmod(0o644)
+        return str(path)
 
     def query(self, sql: str, timeout: float = 30) -> str:
         return self.instance.query(sql, str(self.scratch), timeout)
@@ -240,10 +256,13 @@ class RecoveryServer:
         command = [self.instance.program("postgres"), "-C", "shared_preload_libraries", "-D", str(self.copy.data)]
         return execute(command + config, postgres=True).stdout.strip()
 
+    def _launch(self, *properties: str) -> subprocess.Popen[bytes]:
+        settings = [f"--{name}={value}" for name, value in self.settings.items()]
+        return self._start([self.instance.program("postgres"), "-D", str(self.copy.data), *settings], *properties)
+
     def _run_until(self, ready: re.Pattern[str], *properties: str) -> bool:
         """Starts PostgreSQL and follows its log. Returns False if the server stopped before `ready`."""
-        settings = [f"--{name}={value}" for name, value in self.settings.items()]
-        child = self._start([self.instance.program("postgres"), "-D", str(self.copy.data), *settings], *properties)
+        child = self._launch(*properties)
         read_new_lines = self._follow_log()
         while child.poll() is None:
             lines = read_new_lines()

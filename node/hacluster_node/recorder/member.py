@@ -1,5 +1,6 @@
 """The settings and the role of this node's Patroni member."""
 
+import os
 from functools import lru_cache
 from pathlib import Path
 
@@ -22,8 +23,14 @@ def data_directory() -> Path:
 
 
 def is_primary() -> bool:
+    """After a power loss, the former primary has its old PID file until it starts as a replica."""
     data = data_directory()
-    return (data / "postmaster.pid").exists() and not (data / "standby.signal").exists()
+    try:
+        pid = int((data / "postmaster.pid").read_text().partition("\n")[0])
+        os.kill(pid, 0)
+    except (OSError, ValueError):
+        return False
+    return pid > 0 and not (data / "standby.signal").exists()
 
 
 def is_standby_region() -> bool:

@@ -53,6 +53,12 @@ pub(crate) struct DeployArgs {
     /// A tag of the application's image, or a complete image.
     #[arg(value_name = "VERSION", id = "tag")]
     pub(crate) version: Option<String>,
+    /// Only try the release on a branch of the database.
+    ///
+    /// Reports the migration's duration, locks and rewritten tables, and the health of the new and of the current image
+    /// on the migrated schema. Requires Docker nodes.
+    #[arg(long, conflicts_with = "auto_approve")]
+    pub(crate) check: bool,
     /// Do not ask for confirmation.
     #[arg(short = 'y', long)]
     pub(crate) auto_approve: bool,

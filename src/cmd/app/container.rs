@@ -107,7 +107,7 @@ async fn choose_node<'w>(
     first_reachable(&nodes, &connect::connect_with_progress(ui, workspace, &nodes).await?)
 }
 
-fn first_reachable<'w>(
+pub(super) fn first_reachable<'w>(
     nodes: &[&'w str],
     reached: &HostResults<Arc<Connection>>,
 ) -> Result<(&'w str, Arc<Connection>), Failure> {

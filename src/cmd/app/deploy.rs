@@ -39,7 +39,8 @@ struct Version<'a> {
 type Edit = (Range<usize>, String);
 
 pub(super) fn deploy(ui: &Ui, globals: &Globals, args: &DeployArgs) -> Result<Exit, Failure> {
-    let secrets_access = if args.version.is_some() { SecretsAccess::Skip } else { SecretsAccess::IfReadable };
+    let secrets_access =
+        if args.version.is_some() && !args.check { SecretsAccess::Skip } else { SecretsAccess::IfReadable };
     let workspace = Workspace::load(globals, secrets_access)?;
     let app = Application::find(&workspace, &args.app.name)?;
     let (name, current) = (app.name(), app.table.text("image"));
@@ -50,6 +51,9 @@ pub(super) fn deploy(ui: &Ui, globals: &Globals, args: &DeployArgs) -> Result<Ex
             Some(block_on(current_build_of_tag(ui, &workspace, name))??.unwrap_or_else(|| current.to_owned()))
         }
     };
+    if args.check {
+        return super::check::run(ui, globals, &workspace, &app, image.as_deref());
+    }
     let is_migrated = image.as_deref() == Some(app.table.text("migrated_image"));
     let options =
         ApplyArgs { auto_approve: args.auto_approve, ..ApplyArgs::for_command(format!("app deploy {name}")) };

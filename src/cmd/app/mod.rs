@@ -1,9 +1,10 @@
 //! `app`: the daily work on applications.
 //!
-//! `deploy` changes the version in the inventory and applies it, `history` reads the releases, and `container`
+//! `deploy` changes the version in the inventory and applies it, `check` tries it on a branch, `history` reads the releases, and `container`
 //! runs commands in containers and restarts them.
 
 pub(crate) mod args;
+mod check;
 mod container;
 mod deploy;
 mod history;

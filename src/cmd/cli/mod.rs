@@ -4,6 +4,7 @@
 //! then parses the result. Each command declares its own arguments, whose doc comments are its help text.
 
 mod single_dash;
+mod foreign;
 mod help;
 mod parse;
 pub(super) mod completions;
@@ -20,6 +21,7 @@ use crate::cmd::alerts::AlertsArgs;
 use crate::cmd::app::args::AppCommand;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::backup::args::BackupCommand;
+use crate::cmd::branch::BranchCommand;
 use crate::cmd::bundle::BundleArgs;
 use crate::cmd::console::ConsoleArgs;
 use crate::cmd::data::args::DataCommand;
@@ -58,9 +60,11 @@ use crate::cmd::rollback::RollbackArgs;
 use crate::cmd::secrets::args::SecretsCommand;
 use crate::cmd::ssh::SshArgs;
 use crate::cmd::status::args::StatusArgs;
+use crate::cmd::undo::args::UndoArgs;
 use crate::cmd::upgrade::UpgradeArgs;
 use crate::cmd::validate::ValidateArgs;
 use crate::project::options::Globals;
+pub(super) use help::overview;
 pub use parse::is_json_requested;
 pub use single_dash::add_second_dashes;
 
@@ -110,6 +114,9 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Backup(BackupCommand),
     Restore(RestoreArgs),
+    Undo(UndoArgs),
+    #[command(subcommand)]
+    Branch(BranchCommand),
     Switchover(SwitchoverArgs),
     Failover(FailoverArgs),
     #[command(subcommand)]

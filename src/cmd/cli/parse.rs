@@ -17,7 +17,9 @@ impl Cli {
     /// Parses the arguments, and rejects global flags that do not apply to the command.
     pub fn read(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
         let mut command = with_grouped_commands(Self::command());
-        let matches = command.try_get_matches_from_mut(arguments)?;
+        let arguments: Vec<OsString> = arguments.into_iter().collect();
+        let matches = command.try_get_matches_from_mut(&arguments);
+        let matches = matches.map_err(|error| super::foreign::explain(error, &command, &arguments))?;
         let is_given =
             |matches: &ArgMatches, name: &str| matches.value_source(name) == Some(ValueSource::CommandLine);
         if let Some(("completions", subcommand)) = matches.subcommand()

@@ -1,20 +1,30 @@
 //! Gives a Terraform-style flag such as `-out=x` its second dash. clap would otherwise read it as `-o ut=x`.
+//! Also reads `logs -f` as other tools do.
 
 use std::ffi::OsString;
+use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory as _};
 
 use super::Cli;
 
 pub fn add_second_dashes(arguments: &mut [OsString]) {
-    if arguments.iter().all(|word| single_dash_name(&word.to_string_lossy()).is_none()) {
+    if arguments.iter().all(|word| word != "-f" && single_dash_name(&word.to_string_lossy()).is_none()) {
         return;
     }
     let mut root = Cli::command();
     root.build();
     let mut walk = Walk { root: &root, command: &root, positionals: 0 };
-    let mut words = arguments.iter_mut().skip(1);
+    let mut words = arguments.iter_mut().skip(1).peekable();
     while let Some(word) = words.next() {
+        if word == "-f" && walk.command.get_arguments().any(|option| option.get_long() == Some("follow")) {
+            let next = words.peek().map(|next| Path::new(&**next));
+            if !next
+                .is_some_and(|file| file.extension().is_some_and(|ending| ending == "toml") || file.is_file())
+            {
+                *word = "--follow".into();
+            }
+        }
         match walk.visit(word) {
             Next::Word => {}
             Next::OptionValue => drop(words.next()),

@@ -25,7 +25,11 @@ pub(crate) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> R
     };
     let found: Vec<(&str, &Key)> = match table {
         Some((table, keys)) => keys.iter().map(|key| (table, key)).collect(),
-        None => single_key().into_iter().collect(),
+        None if topic.contains('.') => single_key().into_iter().collect(),
+        None => {
+            let keys = schema.tables().flat_map(|(table, keys)| keys.iter().map(move |key| (table, key)));
+            keys.filter(|(_, key)| key.name == topic).collect()
+        }
     };
     if found.is_empty() {
         return Err(unknown_topic(schema, topic));

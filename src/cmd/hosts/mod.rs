@@ -3,7 +3,7 @@
 
 pub(crate) mod args;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
@@ -58,7 +58,7 @@ pub(super) fn trust(ui: &Ui, workspace: &Workspace, args: &TrustArgs) -> Result<
     workspace.check_hosts(&unknown_names)?;
     let mut exit = Exit::Clean;
     // Hosts are handled one at a time. An unreachable host does not stop the others.
-    for target in targets {
+    for target in with_untrusted_jump_hosts(targets)? {
         let host = target.name.clone();
         let with_location = |failure| {
             source_location::add_connection_hints(workspace, failure, &host, UnreachableKind::Untrusted)
@@ -77,6 +77,22 @@ pub(super) fn trust(ui: &Ui, workspace: &Workspace, args: &TrustArgs) -> Result<
         }
     }
     Ok(exit)
+}
+
+/// Puts before each target the jump hosts on the way to it that are not known to be trusted.
+fn with_untrusted_jump_hosts(targets: Vec<SshTarget>) -> Result<Vec<SshTarget>, Failure> {
+    let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+    for target in targets {
+        seen.insert(target.route());
+        let jumps: Vec<_> =
+            std::iter::successors(target.via.as_deref(), |jump| jump.via.as_deref()).collect();
+        for jump in jumps.into_iter().rev().filter(|jump| seen.insert(jump.route())) {
+            let verdict = block_on(verify_host_key(jump, &Dialer::default()))?;
+            all.extend(verdict.is_err_and(|error| error.is_untrusted()).then(|| jump.clone()));
+        }
+        all.push(target);
+    }
+    Ok(all)
 }
 
 fn print_unreachable(ui: &Ui, hosts: &BTreeMap<String, Unreachable>) -> Result<(), Failure> {

@@ -39,7 +39,7 @@ use crate::workspace::history_entry::HistoryEntry;
 /// The result of checking the rules against the recovered database.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(tag = "type", rename = "masking")]
-struct MaskingPlan {
+pub(crate) struct MaskingPlan {
     /// The rule of each column, including those that a foreign key passes on.
     masked: BTreeMap<String, String>,
     /// The columns that look personal but have no rule.
@@ -122,6 +122,8 @@ async fn copy(
     let fields = json!({ "database": args.database, "rules": database.mask });
     let plan = recovery.run_interruptible::<MaskingPlan>(&mut stops, member, "plan_export", fields).await?;
     let Some(plan) = plan else { return Ok(Exit::Interrupted) };
+    let rows: Vec<_> = plan.masked.iter().map(|(column, rule)| vec![column.clone(), rule.clone()]).collect();
+    ui.print_success(&format_table(&["COLUMN", "RULE"], &rows))?;
     review_plan(ui, &plan)?;
     import.agent.call::<()>("check_load", json!({ "database": name, "extensions": plan.extensions })).await?;
     if args.check {
@@ -169,11 +171,9 @@ async fn load(
     Ok(exit)
 }
 
-/// Prints the rules, and fails if a column that looks personal has none.
-fn review_plan(ui: &Ui, plan: &MaskingPlan) -> Result<(), Failure> {
+/// Fails if a column that looks personal has none.
+pub(crate) fn review_plan(ui: &Ui, plan: &MaskingPlan) -> Result<(), Failure> {
     ui.json(&json!(plan))?;
-    let rows: Vec<_> = plan.masked.iter().map(|(column, rule)| vec![column.clone(), rule.clone()]).collect();
-    ui.print_success(&format_table(&["COLUMN", "RULE"], &rows))?;
     if plan.unmasked.is_empty() {
         return Ok(());
     }

@@ -2,7 +2,7 @@
 //!
 //! This directory has the prompts and the output. The work is in `component::postgres::operations::import`.
 
-mod masked;
+pub(super) mod masked;
 pub(super) mod output;
 pub(crate) mod args;
 

@@ -17,17 +17,17 @@ use crate::secrets::age::check_recipient;
 /// see what `apply` would do.
 #[derive(Debug, Default, Args)]
 pub(crate) struct InitArgs {
-    /// IPv4 addresses of the nodes, usually three; prompted for if omitted.
+    /// The nodes, usually three, as addresses or as any other names that `ssh` accepts; prompted for if omitted.
     #[arg(value_name = "ADDRESS")]
-    pub(crate) machines: Vec<Ipv4Addr>,
+    pub(crate) machines: Vec<String>,
     /// Add a witness, a node that votes but stores no data.
     ///
     /// A cluster of two servers needs a witness for automatic failover.
     #[arg(long, value_name = "ADDRESS")]
-    pub(crate) witness: Option<Ipv4Addr>,
+    pub(crate) witness: Option<String>,
     /// Add a NAS that runs Debian as an additional member.
     #[arg(long, value_name = "ADDRESS", conflicts_with = "witness")]
-    pub(crate) nas: Option<Ipv4Addr>,
+    pub(crate) nas: Option<String>,
     /// Add a member that hacluster creates on this TrueNAS SCALE system.
     #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["witness", "nas"])]
     pub(crate) truenas: Option<Ipv4Addr>,
@@ -51,10 +51,10 @@ pub(crate) struct InitArgs {
     /// Set the cluster name [default: the name of the directory].
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// Log in as this user: root, or a user with sudo.
-    #[arg(long, default_value = "root")]
-    pub(crate) user: String,
-    /// Connect with this OpenSSH configuration, such as ~/.ssh/config.
+    /// Log in as this user: root, or a user with sudo [default: that of the OpenSSH configuration, or root].
+    #[arg(long)]
+    pub(crate) user: Option<String>,
+    /// Connect with this OpenSSH configuration [default: ~/.ssh/config, if it applies to the nodes].
     #[arg(long, value_name = "FILE")]
     pub(crate) ssh_config: Option<PathBuf>,
     /// Accept the host key with this fingerprint; repeat for each node.

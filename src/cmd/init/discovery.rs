@@ -7,6 +7,7 @@ use std::net::Ipv4Addr;
 use crate::cmd::runtime::block_on;
 use crate::component::patroni::operations::discovery;
 use crate::connection::connect;
+use crate::connection::targets::{self, Credentials};
 use crate::exec::probe_all;
 use crate::facts::release::OsRelease;
 use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
@@ -17,9 +18,10 @@ use crate::pipeline::preflight::public_addresses::public_address;
 use crate::report::Reporter;
 use crate::report::error::{Failure, Reason};
 use crate::report::ui::Ui;
+use crate::transport::SshTarget;
 use crate::workspace::Workspace;
 
-const NETWORK_PROBE: &str = "ip -o -4 addr show; ip -4 route show";
+const NETWORK_PROBE: &str = "ip -o -4 addr show; ip -4 route show; ss -Hltn";
 /// Prints the sockets that other machines can reach, except those of the base system.
 const SERVICES_PROBE: &str = r#"ss -Hltunp | grep -Ev ' (127[.][0-9.]+|\[::1\])[:%]|"(sshd|systemd[^"]*|dhclient|dhcpcd|chronyd|ntpd|avahi-daemon)"' || :"#;
 /// The last octets that are tried first for the VIP, because DHCP servers rarely assign them.
@@ -57,6 +59,16 @@ pub(crate) fn discover(
                 Failure::new(Reason::Unreachable, "cannot probe all nodes: the inventory was not written");
             return Err(failure.hint(failed_host.why.clone()));
         }
+        for target in
+            targets::build_targets(workspace, &Vec::from_iter(&workspace.hosts), Credentials::None).await?
+        {
+            let mut machines = draft.machines.iter_mut().chain(&mut draft.witness).chain(&mut draft.nas);
+            if let Some(machine) = machines.find(|machine| machine.name == target.name) {
+                let output =
+                    observed.facts.get(&target.name).map_or("", |facts| output_of(facts, NETWORK_PROBE));
+                record_login(machine, &target, output);
+            }
+        }
         draft.found = find_existing_primary(&observed.facts)?;
         let network = record_network(draft, &observed.facts)?;
         draft.has_other_services =
@@ -75,6 +87,27 @@ pub(crate) fn discover(
         assign_addresses(draft, unused_addresses(&candidates, scan.and_then(|facts| facts.lan)))?;
         Ok(observed.facts)
     })?
+}
+
+/// Records the port that the firewall must leave open, and the address of a machine that was given by name.
+fn record_login(machine: &mut Machine, target: &SshTarget, network: &str) {
+    machine.port = Some(target.port).filter(|port| *port != 22 && network.contains(&format!(":{port} ")));
+    if machine.alias.is_none() {
+        return;
+    }
+    let words = |line| str::split_whitespace(line).collect::<Vec<_>>();
+    let route = network.lines().find(|line| line.starts_with("default ")).map_or_default(words);
+    let assigned = network.lines().map(words).filter_map(|columns| {
+        let address: Ipv4Addr = columns.get(3)?.split_once('/')?.0.parse().ok()?;
+        let has_default_route = route.contains(&columns[1].split('@').next()?);
+        (!address.is_loopback()).then_some((
+            address.to_string() != target.address,
+            !has_default_route,
+            address,
+        ))
+    });
+    machine.address =
+        assigned.min_by_key(|(a, b, _)| (*a, *b)).map_or(machine.address, |(.., address)| address);
 }
 
 fn output_of<'f>(facts: &'f Facts, query: &str) -> &'f str {

@@ -3,6 +3,7 @@
 
 pub(crate) mod discovery;
 pub(crate) mod args;
+mod login;
 mod questions;
 
 use std::collections::BTreeMap;
@@ -44,6 +45,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     let machines = if args.machines.is_empty() { prompt_for_addresses(ui)? } else { args.machines.clone() };
     check_addresses(&machines, args)?;
     let mut draft = initial_draft(file, args, &machines, questions::services(ui, args)?);
+    login::choose(&mut draft, args);
     check_recovery_recipient(&draft)?;
     let workspace = Workspace::from_draft(globals, &draft)?;
     let names = draft.all().map(|machine| machine.name.clone()).collect();
@@ -200,7 +202,7 @@ fn backup_advice(draft: &InventoryDraft, recovery_key: Option<&Path>) -> String 
     )
 }
 
-fn prompt_for_addresses(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
+fn prompt_for_addresses(ui: &Ui) -> Result<Vec<String>, Failure> {
     let question = "IP addresses of the nodes, separated by spaces: ";
     let usage = |message: String| {
         Failure::new(Reason::Usage, message)
@@ -208,17 +210,24 @@ fn prompt_for_addresses(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
     };
     let answer = ui.prompt(question)?.ok_or_else(|| usage("no node addresses given".to_owned()))?;
     let words = answer.split([' ', ',']).filter(|word| !word.is_empty());
-    let machines =
-        words.map(|word| word.parse().map_err(|_| usage(format!("invalid IPv4 address {word:?}"))));
-    let machines: Vec<Ipv4Addr> = machines.collect::<Result<_, _>>()?;
+    let machines: Vec<String> = words.map(str::to_owned).collect();
     if machines.is_empty() { Err(usage("no node addresses given".to_owned())) } else { Ok(machines) }
 }
 
 /// Rejects duplicate addresses, and a single server with a witness or NAS, which has no quorum if either
 /// machine fails.
-fn check_addresses(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure> {
-    let all: Vec<&Ipv4Addr> =
-        machines.iter().chain(&args.witness).chain(&args.nas).chain(&args.truenas).collect();
+fn check_addresses(machines: &[String], args: &InitArgs) -> Result<(), Failure> {
+    let truenas = args.truenas.map(|address| address.to_string());
+    let all: Vec<&String> = machines.iter().chain(&args.witness).chain(&args.nas).chain(&truenas).collect();
+    for text in &all {
+        if let Some((user, host)) = text.split_once('@') {
+            let failure = Failure::new(Reason::Usage, format!("{text} includes a user"));
+            return Err(failure.hint(format!("write {host}, and pass --user {user}")));
+        }
+        if text.chars().all(|c| c.is_ascii_digit() || "./".contains(c)) && text.parse::<Ipv4Addr>().is_err() {
+            return Err(Failure::new(Reason::Usage, format!("invalid IPv4 address {text:?}")));
+        }
+    }
     if let Some(duplicate) = all.iter().enumerate().find(|(at, one)| all[..*at].contains(one)) {
         return Err(Failure::new(Reason::Usage, format!("address {} is listed twice", duplicate.1)));
     }
@@ -230,21 +239,21 @@ fn check_addresses(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure
 }
 
 /// Returns a draft of the inventory from the arguments alone, before any machine is probed.
-fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr], services: Services) -> InventoryDraft {
-    let node = |(at, address): (usize, &Ipv4Addr)| Machine::new(format!("node{}", at + 1), *address);
-    let named = |name: &str, address: Option<Ipv4Addr>| address.map(|address| Machine::new(name, address));
+fn initial_draft(file: &Path, args: &InitArgs, machines: &[String], services: Services) -> InventoryDraft {
+    let node = |(at, text): (usize, &String)| Machine::at(&format!("node{}", at + 1), text);
+    let named = |name: &str, text: &Option<String>| text.as_ref().map(|text| Machine::at(name, text));
     let dir = fs::canonicalize(parent_dir(file)).unwrap_or_default();
     let dir_name = dir.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let default_name = if is_valid_name(&dir_name) { dir_name } else { "home".to_owned() };
     InventoryDraft {
         cluster: args.name.clone().unwrap_or(default_name),
-        user: args.user.clone(),
-        ssh_config: args.ssh_config.as_deref().map(portable_path),
+        user: None,
+        ssh_config: None,
         subnet: Cidr::new(Ipv4Addr::UNSPECIFIED, 0),
         gateway: None,
         machines: machines.iter().enumerate().map(node).collect(),
-        witness: named("witness", args.witness),
-        nas: named("nas", args.nas),
+        witness: named("witness", &args.witness),
+        nas: named("nas", &args.nas),
         truenas: args.truenas,
         free_addresses: Vec::new(),
         services,
@@ -255,14 +264,6 @@ fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr], services: 
         recovery_recipient: args.recovery_recipient.clone(),
         found: None,
     }
-}
-
-/// Returns an absolute path with `~` for the home directory, so that it also fits colleagues.
-fn portable_path(path: &Path) -> String {
-    let path =
-        if path.starts_with("~") { path.to_owned() } else { std::path::absolute(path).unwrap_or_default() };
-    let below_home = std::env::home_dir().and_then(|home| path.strip_prefix(home).ok());
-    below_home.map_or_else(|| path.display().to_string(), |rest| format!("~/{}", rest.display()))
 }
 
 fn is_valid_name(text: &str) -> bool {

@@ -38,7 +38,7 @@ pub(crate) struct LogOptions {
     /// Show only the last N entries [default: 100, or all with --since].
     #[arg(short = 'n', long, value_name = "N")]
     pub(crate) lines: Option<usize>,
-    /// Keep printing new entries until interrupted, also across reboots.
+    /// Keep printing new entries until interrupted, also across reboots. The short form is -f.
     #[arg(long)]
     pub(crate) follow: bool,
     /// Show only entries of this priority or a higher one; searches the last hour without --since.

@@ -19,6 +19,7 @@ mod replace;
 pub(crate) mod args;
 
 use super::backup::require_backup_hosts;
+use crate::base::printed_command::HACLUSTER;
 use crate::cmd::restore::args::RestoreArgs;
 use crate::cmd::runtime::block_on;
 use crate::component::dr::operations::guards;
@@ -31,6 +32,18 @@ use crate::project::secrets_access::SecretsAccess;
 use crate::report::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::Workspace;
+
+/// The script that dumps a table from a temporary instance.
+pub(super) const DUMP_SCRIPT: &str = include_str!("dump_table.sh");
+
+/// Returns the instructions for `script` on `host`. Through a pipe, psql would commit the first part of a failed dump.
+pub(super) fn copy_table_command(host: &str, script: &str, component_flag: &str) -> String {
+    format!(
+        "To copy a dropped table back:\n  \
+         {HACLUSTER} ssh --root {host} -- runuser -u postgres -- sh {script} DATABASE TABLE >TABLE.sql && \
+         {HACLUSTER} psql{component_flag} -- -1 -v ON_ERROR_STOP=1 -f - DATABASE <TABLE.sql\n"
+    )
+}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Skip)?;

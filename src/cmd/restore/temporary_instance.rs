@@ -35,19 +35,16 @@ pub(super) async fn restore(
         .map_err(unchanged)?;
     let Some(recovered) = recovered else { return Ok(Exit::Interrupted) };
     session.ui.note(&recovered.describe(&request.zone));
-    let fields = json!({ "port": port, "script": include_str!("dump_table.sh") });
+    let fields = json!({ "port": port, "script": super::DUMP_SCRIPT });
     let served = session.run_interruptible::<String>(&mut stops, member, "serve_beside", fields).await;
     let Some(script) = served.map_err(unchanged)? else { return Ok(Exit::Interrupted) };
     session.ui.json(
         &json!({ "type": "restored_beside", "host": host, "port": port, "target": resolved.argument }),
     )?;
-    // Through a pipe, psql would commit the first part of a dump that fails.
     session.ui.print_success(&format!(
-        "{host} runs a copy of the data at {target}.\nTo copy a dropped table back:\n  \
-         {HACLUSTER} ssh --root {host} -- runuser -u postgres -- sh {script} DATABASE TABLE >TABLE.sql && \
-         {HACLUSTER} psql{} -- -1 -v ON_ERROR_STOP=1 -f - DATABASE <TABLE.sql\n\
+        "{host} runs a copy of the data at {target}.\n{}\
          To remove the copy:\n  {HACLUSTER} exec --on {host} -- systemctl stop postgres-beside\n",
-        session.instance.flag(),
+        super::copy_table_command(&host, &script, &session.instance.flag()),
     ))?;
     Ok(Exit::Clean)
 }

@@ -10,7 +10,7 @@ use clap::Args;
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::words;
 use crate::cmd::runtime::block_on;
-use crate::connection::targets::{Credentials, build_targets, local_path};
+use crate::connection::targets::{Credentials, build_targets, default_keys, local_path};
 use crate::connection::{connect, ssh_config};
 use crate::health;
 use crate::inventory::Sudo;
@@ -87,18 +87,24 @@ pub(super) fn exec_as_root(ui: &Ui, workspace: &Workspace, host: &str, command: 
 fn ssh_command(cluster: &Cluster, target: &SshTarget, options: &[&str], command: &[String]) -> Command {
     let (ssh, path) =
         (&cluster.inventory.ssh, |path| local_path(&cluster.file, path).to_string_lossy().into_owned());
-    let key = ssh.key.as_deref().map(path);
+    // OpenSSH would look for the default keys in the account's home directory, and not in $HOME.
+    let defaults = default_keys().into_iter().filter(|file| ssh.config.is_none() && file.exists());
+    let keys: Vec<String> = match &ssh.key {
+        Some(key) => vec![path(key)],
+        None => defaults.map(|file| file.display().to_string()).collect(),
+    };
     let arguments =
         match ssh.config.as_deref().zip(cluster.hosts.iter().find(|host| host.name == target.name)) {
             Some((file, host)) => [
-                login_options(target, key.as_deref()),
+                login_options(target, &keys),
                 ssh_config::overrides(&cluster.inventory, host),
                 vec!["-F".to_owned(), path(file), host.ssh_host.clone()],
             ]
             .concat(),
-            None => ssh_arguments(target, key.as_deref()),
+            None => ssh_arguments(target, &keys),
         };
     let mut ssh = Command::new("ssh");
+    ssh.args((!command.is_empty()).then_some("-oRemoteCommand=none"));
     ssh.args(options).args(arguments).args(command);
     ssh
 }
@@ -113,8 +119,8 @@ pub(super) fn find_primary(ui: &Ui, workspace: &Workspace) -> Result<String, Fai
     GroupId::PATRONI.leader_host(&observed.view).ok_or_else(none)
 }
 
-/// Returns the `ssh` options for the port, the trusted host keys and the private key.
-fn login_options(target: &SshTarget, key: Option<&str>) -> Vec<String> {
+/// Returns the `ssh` options for the port, the trusted host keys and the private keys.
+fn login_options(target: &SshTarget, keys: &[String]) -> Vec<String> {
     let files = target.known_hosts.iter().map(|file| file.to_string_lossy());
     let files = files.collect::<Vec<_>>().join(" ");
     let mut args = vec![
@@ -123,20 +129,18 @@ fn login_options(target: &SshTarget, key: Option<&str>) -> Vec<String> {
         "-o".to_owned(),
         format!("UserKnownHostsFile={files}"),
     ];
-    if let Some(key) = key {
-        args.extend(["-i".to_owned(), key.to_owned()]);
-    }
+    args.extend(keys.iter().flat_map(|key| ["-i".to_owned(), key.clone()]));
     args
 }
 
 /// Returns the `ssh` arguments that connect to `target`. Jump hosts are verified against the same
 /// `known_hosts` files.
-fn ssh_arguments(target: &SshTarget, key: Option<&str>) -> Vec<String> {
-    let mut args = login_options(target, key);
+fn ssh_arguments(target: &SshTarget, keys: &[String]) -> Vec<String> {
+    let mut args = login_options(target, keys);
     if let Some(via) = &target.via {
         let destination = if target.address.contains(':') { "[%h]:%p" } else { "%h:%p" };
         let mut jump = vec!["ssh".to_owned(), "-W".to_owned(), destination.to_owned()];
-        jump.extend(self::ssh_arguments(via, key));
+        jump.extend(self::ssh_arguments(via, keys));
         args.extend(["-o".to_owned(), format!("ProxyCommand={}", words(jump.iter().map(String::as_str)))]);
     }
     args.push(format!("{}@{}", target.user, target.address));
@@ -164,8 +168,9 @@ mod tests {
             probe_timeout: Duration::ZERO,
             via: via.map(Arc::new),
             proxy_command: None,
+            key_alias: None,
         };
-        let args = ssh_arguments(&target("10.0.0.1", Some(target("gate", None))), Some("/key"));
+        let args = ssh_arguments(&target("10.0.0.1", Some(target("gate", None))), &["/key".to_owned()]);
         assert_eq!(
             args.join(" "),
             "-p 22 -o UserKnownHostsFile=/k -i /key -o ProxyCommand=ssh -W %h:%p -p 22 -o UserKnownHostsFile=/k -i /key root@gate root@10.0.0.1"

@@ -102,6 +102,9 @@ pub(super) fn text_problem(
         let message = format!("${{{name}}} reaches the application as literal text");
         return Some(TextProblem::literal(message, format!("for the value, write ${{hacluster.{name}}}")));
     }
+    if text.contains("{{ hacluster.") || text.contains("{{hacluster.") {
+        return Some(TextProblem::literal("this text is not a Jinja template", "write ${hacluster.NAME}"));
+    }
     if text.contains("jdbc:${hacluster.DATABASE_") {
         return Some(TextProblem::literal(
             "pgJDBC cannot read this URL",

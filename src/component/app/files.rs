@@ -14,6 +14,8 @@ use crate::inventory::value::variable_value;
 use crate::playbook::{LocalFile, LocalInputs};
 
 const CODE: &str = "HAC-E467";
+/// A Secret holds 1 MiB, and the references in the files grow.
+const MAX_SECRET_BYTES: usize = 960 << 10;
 
 pub(crate) fn add_inputs(inventory: &Inventory, inputs: &mut LocalInputs) {
     for app in built_in_apps(inventory) {
@@ -31,6 +33,13 @@ pub(crate) fn add_inputs(inventory: &Inventory, inputs: &mut LocalInputs) {
                     .or_insert_with(|| LocalFile { bytes: file.template().into(), mode: 0o600 });
             }
         }
+        if inventory.k3s.enabled.on()
+            && texts.values().map(|text| text.len()).sum::<usize>() > MAX_SECRET_BYTES
+        {
+            let message = "the files exceed 960 KiB together, and Kubernetes keeps them in one Secret";
+            let problem = inventory.problem(CODE, &app.path_of("files"), message);
+            inputs.problems.push(problem.help("put the large files into the image"));
+        }
         if !texts.is_empty() {
             inputs.set_variables("app", app.text("name"), json!({ "local_files": texts }));
         }
@@ -42,9 +51,11 @@ fn problems(inventory: &Inventory, app: &DeclaredTable<'_>, file: &AppFile) -> V
     let source = file.source.as_deref().unwrap_or("the value");
     if let Err(why) = &file.text {
         let problem = inventory.problem(CODE, &file.key, format!("cannot read {source}: {why}"));
-        return vec![
-            problem.help("name a text file by its path from the inventory; put other files into the image"),
-        ];
+        return vec![problem.help(if source.ends_with(":ro") {
+            "remove :ro, because these files are always read-only"
+        } else {
+            "name a text file by its path from the inventory; put other files into the image"
+        })];
     }
     let check = |(line, number): (&str, usize)| {
         let found = if variable_value::check(line).is_ok() {

@@ -343,6 +343,7 @@ impl<'a> Loader<'a> {
 
     /// Finds the unset variables in the services' environment files. The shipment reports their other errors.
     fn interpolate_env_files(&mut self, variables: &Variables) {
+        let mut failures = Vec::new();
         for service in self.project.services.values() {
             let mut variables = variables.clone();
             for file in service.files.values().flatten().filter(|file| file.is_env_file) {
@@ -352,10 +353,13 @@ impl<'a> Loader<'a> {
                 {
                     let value = Interpolation { variables: &variables, at: &at, unset: &mut self.unset }
                         .apply(&value);
+                    let value = value.map_err(|problem| failures.push(problem));
                     variables.insert(name, value.unwrap_or_default());
                 }
             }
         }
+        failures.dedup();
+        self.project.problems.append(&mut failures);
     }
 
     fn warn_about_unset_variables(&mut self) {

@@ -81,6 +81,8 @@ pub(super) struct Build {
     pub(super) context: Reference,
     /// The path in the context, or `None` for an inline Dockerfile.
     pub(super) dockerfile: Option<String>,
+    /// The local directories in `additional_contexts`.
+    pub(super) further: Vec<Reference>,
 }
 
 impl Build {
@@ -181,12 +183,24 @@ impl Service {
         let build = self.build.get_or_insert_with(|| Build {
             context: Reference::new(directory, ".", &node.at),
             dockerfile: Some("Dockerfile".to_owned()),
+            further: Vec::new(),
         });
         if let Some(context) = Reference::read(directory, node, "context") {
             build.context = context;
         }
         if node.get("dockerfile").or(node.get("dockerfile_inline")).is_some() {
             build.dockerfile = node.text_of("dockerfile").map(str::to_owned);
+        }
+        if let Some(contexts) = node.get("additional_contexts") {
+            let named =
+                contexts.entries().into_iter().filter_map(|(_, _, value)| Some((value.text()?, &value.at)));
+            let listed = contexts
+                .items()
+                .into_iter()
+                .filter_map(|item| Some((item.text()?.split_once('=')?.1, &item.at)));
+            // Images, services and repositories have a prefix with a colon.
+            let local = named.chain(listed).filter(|(path, _)| !path.contains(':'));
+            build.further.extend(local.map(|(path, at)| Reference::new(directory, path, at)));
         }
         for secret in node.get("secrets").into_iter().flat_map(Node::items) {
             self.add_name("secrets", secret);

@@ -120,7 +120,9 @@ impl Collector<'_> {
         }
         let Some(directory) = self.name_of(context)? else { return Ok(()) };
         let dockerfile = dockerfile.as_ref().map(|file| self.name_of(file)).transpose()?.flatten();
-        for path in dockerfile.into_iter().chain([directory]) {
+        let further =
+            build.further.iter().map(|context| self.name_of(context)).collect::<Result<Vec<_>, _>>()?;
+        for path in dockerfile.into_iter().chain([directory]).chain(further.into_iter().flatten()) {
             if !self.local(path).exists() {
                 return Err(self.missing(path, &context.at));
             }

@@ -16,6 +16,7 @@ etcd_login() {
     trap 'rm -f "$etcd_header" "$etcd_header.answer"' EXIT
     for etcd_url in "$@"; do
         etcd_call /v3/maintenance/status '{}' && break
+        case $etcd_answer in *'user name is empty'*) break ;; esac
         etcd_url=
     done
     if [ -z "$etcd_url" ]; then

@@ -152,6 +152,7 @@ impl ResourceKind for EtcdMember {
         let endpoint = EtcdEndpoint {
             client_url: self.client.clone(),
             metrics_url: self.metrics.clone(),
+            peer_url: self.peer.clone(),
             data: self.data.clone(),
             identity: self.identity.clone(),
             ca: self.ca.clone(),

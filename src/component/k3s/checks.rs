@@ -1,5 +1,7 @@
 //! Inventory rules for the K3s servers, their roles and their networks.
 
+use std::net::Ipv4Addr;
+
 use crate::base::hint::Hint;
 use crate::base::problem::Problem;
 use crate::inventory::check::networks::free_network;
@@ -123,4 +125,38 @@ pub(crate) fn missing_kubernetes_roles(inventory: &Inventory) -> Vec<Problem> {
         Some(problem.help(format!("remove \"-{role}\"; to exclude the node from Kubernetes, use \"-k3s\"")))
     };
     hosts.iter().filter_map(problem).collect()
+}
+
+/// Refuses the values with which K3s would not start, or would leave nodes or pods without a network.
+pub(crate) fn unworkable_values(inventory: &Inventory) -> Vec<Problem> {
+    let k3s = &inventory.k3s;
+    let nodes = inventory.hosts().iter().filter(|host| host.has("k3s_node")).count();
+    let subnets = 24_u8.checked_sub(k3s.pod_cidr.prefix()).map_or(0, |bits| 1_usize << bits);
+    let is_local = |address: &Ipv4Addr| address.is_loopback() || address.is_unspecified();
+    let rules = [
+        ("pod_cidr", subnets < nodes, "has no /24 for each node", "use a larger network, such as a /16"),
+        (
+            "service_cidr",
+            k3s.service_cidr.prefix() > 28,
+            "lacks the tenth address, which DNS takes",
+            "use a /16",
+        ),
+        (
+            "nameservers",
+            k3s.nameservers.iter().any(is_local),
+            "has an address that leads a pod to itself",
+            "name a server on the network",
+        ),
+        (
+            "snapshot_retention",
+            k3s.snapshot_retention == 0,
+            "is 0, with which K3s deletes no snapshot",
+            "write 1 or more",
+        ),
+        ("port", k3s.port == u16::MAX, "leaves no next port for the API server", "use a lower port"),
+    ];
+    let problem = |(key, _, message, help): (&str, bool, &str, &str)| {
+        inventory.problem("HAC-E098", &format!("k3s.{key}"), format!("`k3s.{key}` {message}")).help(help)
+    };
+    rules.into_iter().filter(|(_, is_wrong, ..)| *is_wrong && k3s.enabled.on()).map(problem).collect()
 }

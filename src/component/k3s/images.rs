@@ -1,5 +1,7 @@
 //! The `images` resource kind, which keeps container images on a node so that pods can move there
 //! during an Internet outage.
+//!
+//! K3s can pull a list itself, but tries only once, never unpins an image, and rejects digests.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::shell::{quote, words};
 use crate::facts::{Fact, Facts, Needs, View};
+use crate::inventory::value::image::full_name;
 use crate::playbook::resource::change::{ActualState, Change, Fields};
 use crate::playbook::resource::{
     BundleFile, File, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver,
@@ -19,6 +22,9 @@ const FUNCTIONS: &str = include_str!("images.sh");
 const IMAGES_DIR: &str = "/var/lib/rancher/k3s/agent/images";
 /// The name of the field that lists the images supplied by the offline bundle.
 const BUNDLED_FIELD: &str = "brought";
+/// The name of the field that lists the images that are stored and safe from garbage collection.
+const STORED_FIELD: &str = "stored";
+const PINNED_QUERY: &str = r#"k3s ctr -n k8s.io images ls -q 'labels."io.cri-containerd.pinned"==pinned'"#;
 /// The supported architectures, each as its `uname -m` name and its name in image manifests.
 pub const ARCHITECTURES: [(&str, &str); 2] = [("x86_64", "amd64"), ("aarch64", "arm64")];
 
@@ -41,13 +47,17 @@ pub fn image_archive_name(image: &str, arch: &str) -> String {
 }
 
 impl Images {
-    /// Returns the path of the file that lists the images for K3s to pull.
+    /// Returns the path of the record of these images. K3s ignores its extension.
     pub fn path(&self) -> String {
-        format!("{IMAGES_DIR}/{}.txt", self.name)
+        format!("{IMAGES_DIR}/{}.list", self.name)
+    }
+
+    fn full_names(&self) -> Vec<String> {
+        self.list.iter().map(|image| full_name(image)).collect()
     }
 
     fn list_file(&self) -> File {
-        let lines: String = self.list.iter().map(|image| format!("{image}\n")).collect();
+        let lines: String = self.full_names().iter().flat_map(|image| [image, "\n"]).collect();
         File { text: Some(Secret::new(lines)), ..File::literal(&self.path(), "") }
     }
 
@@ -87,6 +97,7 @@ impl ResourceKind for Images {
 
     fn add_needs(&self, needs: &mut Needs) {
         needs.add_file(&self.path());
+        needs.queries.insert(PINNED_QUERY.to_owned());
         for archive in &self.bundled {
             needs.add_path(&self.archive_path(archive));
         }
@@ -94,6 +105,7 @@ impl ResourceKind for Images {
 
     fn desired_state(&self) -> Option<Fields> {
         let mut want = self.list_file().desired_state()?;
+        want.insert(STORED_FIELD.to_owned(), self.full_names().join(", "));
         if !self.bundled.is_empty() {
             want.insert(BUNDLED_FIELD.to_owned(), self.bundled_names(|_| true));
         }
@@ -105,6 +117,12 @@ impl ResourceKind for Images {
         match self.list_file().actual_state(host, cluster) {
             ActualState::Fields(mut fields) => {
                 fields.insert(BUNDLED_FIELD.to_owned(), self.bundled_names(exists));
+                let mut stored = self.full_names();
+                // While K3s is stopped, its own step reports that.
+                if let Some(Fact::Present(pinned)) = host.query_outputs.get(PINNED_QUERY) {
+                    stored.retain(|image| pinned.lines().any(|line| line == image));
+                }
+                fields.insert(STORED_FIELD.to_owned(), stored.join(", "));
                 ActualState::Fields(fields)
             }
             other => other,
@@ -122,12 +140,16 @@ impl ResourceKind for Images {
     fn apply_script(&self, change: &Change) -> Script {
         let name = quote(&self.name);
         if matches!(change, Change::Remove) {
-            return Script::new(format!("{FUNCTIONS}\nhac_images {name}\nhac_drop {}", quote(&self.path())));
+            return Script::new(format!(
+                "{FUNCTIONS}\nhac_images {name}\nhac_keep_images {name}\nhac_drop {}",
+                quote(&self.path())
+            ));
         }
         let all =
             self.list.iter().flat_map(|image| ARCHITECTURES.map(|(arch, _)| image_archive_name(image, arch)));
         let all: Vec<String> = all.collect();
-        let prefix = format!("{FUNCTIONS}\nhac_images {name} {}\n", words(all.iter().map(String::as_str)));
+        let [archives, images] = [all, self.full_names()].map(|list| words(list.iter().map(String::as_str)));
+        let prefix = format!("{FUNCTIONS}\nhac_images {name} {archives}\nhac_keep_images {name} {images}\n");
         Script::new(prefix + self.list_file().apply_script(change).expose())
     }
 
@@ -171,6 +193,22 @@ mod tests {
             target: None,
         };
         host.paths.insert(path.to_owned(), Fact::Present(fact));
+    }
+
+    #[test]
+    fn a_listed_image_that_the_node_lacks_is_a_change() {
+        let digest = format!("sha256:{}", "0".repeat(64));
+        let list = ["you/app:1".to_owned(), "redis".to_owned(), format!("localhost:5000/a:1@{digest}")];
+        let images = Images { name: "shop".to_owned(), list: list.into(), bundled: BTreeSet::new() };
+        let full =
+            format!("docker.io/you/app:1\ndocker.io/library/redis:latest\nlocalhost:5000/a@{digest}\n");
+        let mut host = Facts::default();
+        add_file(&mut host, &images.path());
+        host.hashes.insert(images.path().into(), Fact::Present(crate::playbook::resource::sha256(&full)));
+        for (pinned, changes) in [(&*full, 0), (&full[20..], 1)] {
+            host.query_outputs.insert(PINNED_QUERY.to_owned(), Fact::Present(pinned.to_owned()));
+            assert_eq!(images.diff(&host, &View::default()).fields().len(), changes);
+        }
     }
 
     /// Without an offline bundle, no image needs uploading. With a bundle, only the archives that

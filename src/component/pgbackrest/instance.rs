@@ -71,8 +71,8 @@ impl Instance {
 
     /// Returns a script that starts the recovery agent, which serves requests from its standard
     /// input.
-    pub(crate) fn session_script(&self) -> String {
-        format!("exec {}", node_package::command("pgbackrest.session", [&*json!(self).to_string()]))
+    pub(crate) fn session_script(&self, program: &str) -> String {
+        format!("exec {}", node_package::command(program, [&*json!(self).to_string()]))
     }
 
     /// Returns the query that reports whether the current timeline is restorable. Only a primary prints a report.

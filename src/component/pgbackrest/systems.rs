@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::object_lock;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::facts::{Fact, Facts};
 use crate::inventory::product::postgres::Packages;
@@ -24,6 +25,8 @@ pub(crate) struct BackupVersions<'a> {
     inventory: &'a Inventory,
     repository: String,
     hosts_by_version: BTreeMap<&'a str, Vec<&'a str>>,
+    /// The hosts that will install the newest version of PGDG.
+    newcomers: Vec<&'a str>,
 }
 
 impl<'a> BackupVersions<'a> {
@@ -36,14 +39,17 @@ impl<'a> BackupVersions<'a> {
         let repository = settings["repository"].as_str().unwrap_or_default().to_owned();
         let is_server = |host: &Host| repository == "tls" && settings["host"] == host.name.as_str();
         let mut hosts_by_version: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        let mut newcomers = Vec::new();
         for host in hosts.iter().filter(|host| host.has("backup") && (host.has("patroni") || is_server(host)))
         {
             let version = facts.get(&host.name).and_then(|facts| version(facts, inventory.postgres.packages));
             if let Some(version) = version {
                 hosts_by_version.entry(version).or_default().push(&host.name);
+            } else if inventory.postgres.packages == Packages::Pgdg && facts.contains_key(&host.name) {
+                newcomers.push(&*host.name);
             }
         }
-        Self { inventory, repository, hosts_by_version }
+        Self { inventory, repository, hosts_by_version, newcomers }
     }
 
     /// Rejects an SFTP repository if a distribution's pgBackRest does not support it.
@@ -78,6 +84,13 @@ impl<'a> BackupVersions<'a> {
     /// A version mismatch is not an error, because a cluster must remain manageable while its hosts are
     /// being upgraded.
     pub(crate) fn mismatch_warning(&self) -> Option<String> {
+        if self.repository == "tls" && self.hosts_by_version.len() == 1 && !self.newcomers.is_empty() {
+            return Some(format!(
+                "{} will get the newest pgBackRest, which must equal {}; run `{HACLUSTER} patch` on those nodes first",
+                self.newcomers.join(", "),
+                self.describe(|_| true)
+            ));
+        }
         (self.repository == "tls" && self.hosts_by_version.len() > 1).then(|| {
             format!(
                 "backups and WAL archiving fail between different versions of pgBackRest: {}; install one \

@@ -27,7 +27,7 @@ use crate::inventory::check::free::FreeAddresses;
 use crate::inventory::check::{
     acknowledged, addresses, certificates, cluster, commands, components, connections, destinations,
     directories, exposure, external_secrets, failure_domains, firewall, jump, limits, logins, names,
-    networks, ports, references, sites, ssh_host, timing, tls, unused_keys, vip,
+    networks, ports, references, sites, ssh_host, timing, tls, unresolved_secrets, unused_keys, vip,
 };
 use crate::inventory::memory::invalid_reservations;
 
@@ -85,6 +85,7 @@ const RULES: &[Rule] = &[
     etcd::too_many_members,
     k3s::even_k3s_servers,
     k3s::agents_without_server,
+    k3s::unworkable_values,
     k3s::duplicate_registries,
     k3s::unknown_disabled_components,
     patroni::candidates::no_failover_candidate,
@@ -99,6 +100,7 @@ const RULES: &[Rule] = &[
     components::declared_validations,
     |inventory| invalid_reservations(inventory),
     unused_keys::warnings,
+    unresolved_secrets::problems,
     metallb::servicelb_conflict,
     k3s::missing_kubernetes_roles,
     ingress::single_ingress_replica,

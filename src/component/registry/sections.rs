@@ -1,8 +1,8 @@
 //! Lists the components that contribute to `status` and to `explain faults`.
 
 use crate::component::{
-    alertmanager, app, consul, docker, dr, edge, encryption, etcd, ingress, k3s, keepalived, nomad, overlay,
-    patroni, pgbackrest, pgbouncer, postgres, redis, sentinel,
+    alertmanager, app, branch, consul, docker, dr, edge, encryption, etcd, ingress, k3s, keepalived, nomad,
+    overlay, patroni, pgbackrest, pgbouncer, postgres, redis, sentinel,
 };
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
@@ -11,7 +11,7 @@ use crate::report::faults::{FaultsReport, LossOutcome, QuorumLosses, ServicePlac
 use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 17] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 18] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
@@ -28,6 +28,7 @@ pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 17] = [
     declared_groups::section,
     nomad::status::section,
     pgbackrest::status::section,
+    branch::status::section,
     alertmanager::status::section,
 ];
 
@@ -47,6 +48,7 @@ pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut N
     patroni::member_log::add_needs(host, needs);
     patroni::commit_check::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);
+    branch::status::add_needs(host, needs);
     postgres::status::add_needs(inventory, host, needs);
     dr::status::add_needs(inventory, host, needs);
     redis::status::add_needs(inventory, host, needs);

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::base::shell::quote;
 use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::patroni::{self, PatroniEndpoint, PatroniFact};
 use crate::facts::services::rest::json_responses;
@@ -74,15 +73,11 @@ pub(crate) fn sections(needs: &PeerNeeds) -> Vec<(String, String)> {
 }
 
 /// Returns a script that prints the TTL of every lease in Patroni's etcd, one response per line.
-/// Each Patroni holds one lease. No password is needed, because the requests name no key.
+/// Each Patroni holds one lease.
 fn lease_probe(endpoint: &EtcdEndpoint) -> String {
-    let curl = format!("curl -q {}", etcd::curl_options(endpoint));
-    let url = |path: &str| quote(&format!("{}/v3/lease/{path}", endpoint.client_url));
+    let etcdctl = etcd::etcdctl(endpoint);
     format!(
-        "{{\nfor i in $({curl} -d '{{}}' {} | tr -s ',{{}}[]' '\\n' | sed -n 's/^ *\"ID\": *\"\\([0-9]*\\)\"$/\\1/p'); do\n\
-         {curl} -d \"{{\\\"ID\\\":\\\"$i\\\"}}\" {}\ndone\n}}",
-        url("leases"),
-        url("timetolive"),
+        "{{\nfor i in $({etcdctl} -w simple lease list | sed 1d); do\n{etcdctl} lease timetolive $i\ndone\n}}"
     )
 }
 
@@ -110,8 +105,8 @@ pub(crate) fn parse_facts<'a>(needs: &PeerNeeds, section: impl Fn(&str) -> Optio
 }
 
 fn parse_lease_ages(body: &str) -> Vec<u64> {
-    let number = |json: &Value, key: &str| json.get(key)?.as_str()?.parse::<u64>().ok();
-    let age = |json: Value| number(&json, "grantedTTL")?.checked_sub(number(&json, "TTL")?);
+    let number = |json: &Value, key: &str| json[key].as_u64();
+    let age = |json: Value| number(&json, "granted-ttl")?.checked_sub(number(&json, "ttl")?);
     let mut ages: Vec<u64> = json_responses(body).filter_map(age).collect();
     ages.sort_unstable_by(|one, other| other.cmp(one));
     ages
@@ -121,13 +116,13 @@ fn parse_lease_ages(body: &str) -> Vec<u64> {
 mod tests {
     use super::*;
 
-    /// The responses are from etcd 3.5.16. The last lease expired during the query.
+    /// The last lease expired during the query.
     #[test]
     fn the_age_of_a_lease_is_its_elapsed_ttl() {
-        let body = r#"{"header":{"member_id":"59"}, "ID":"5771822721872816700", "TTL":"17", "grantedTTL":"20"}
-{"header":{"member_id":"59"}, "ID":"4036810965428331822", "TTL":"9", "grantedTTL":"20"}
-{"header":{"member_id":"59"}, "ID":"1", "TTL":"-1"}
-curl: (28) Operation timed out"#;
+        let body = r#"{"member_id":59,"id":5771822721872816700,"ttl":17,"granted-ttl":20,"keys":null}
+{"member_id":59,"id":4036810965428331822,"ttl":9,"granted-ttl":20,"keys":null}
+{"member_id":59,"id":1,"ttl":-1,"granted-ttl":0,"keys":null}
+Error: context deadline exceeded"#;
         assert_eq!(parse_lease_ages(body), [11, 3]);
     }
 }

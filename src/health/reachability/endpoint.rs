@@ -60,7 +60,7 @@ pub(crate) fn remote_ports(tables: &Tables, host: &Host) -> Vec<(Port, &'static 
     let with_rule = |port: Port| {
         let rule = tables.port_rule(port.name, port.protocol)?;
         let can_test = (port.protocol == "tcp" && port.name != "ssh") || port.name == "dns";
-        (can_test && !rule.from.is_empty()).then_some((port, rule))
+        (can_test && !rule.from.is_empty() && !rule.is_temporary()).then_some((port, rule))
     };
     ports(tables, host).into_iter().filter_map(with_rule).collect()
 }

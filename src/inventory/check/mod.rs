@@ -38,6 +38,7 @@ pub(crate) mod sites;
 pub(crate) mod ssh_host;
 pub(crate) mod timing;
 pub(crate) mod tls;
+pub(crate) mod unresolved_secrets;
 pub(crate) mod unused_keys;
 pub(crate) mod vip;
 

@@ -63,6 +63,7 @@ const ROLE_SYNONYMS: &[(&[&str], &str)] = &[
     (&["db", "database", "postgresql"], "postgres"),
     (&["lb", "loadbalancer", "load-balancer", "proxy"], "edge"),
     (&["prometheus"], "monitoring"),
+    (&["witness", "arbiter", "tiebreaker"], "etcd"),
 ];
 
 fn unknown_role_hint(inventory: &Inventory, change: &str) -> Hint {

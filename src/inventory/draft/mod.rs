@@ -9,7 +9,6 @@ use super::edit::node_block;
 use super::file::Inventory;
 use super::layout::format_inventory;
 use super::load::parse;
-use super::reader::Spans;
 use super::value::address::Cidr;
 use super::value::major::Major;
 use crate::base::problem::Problems;
@@ -20,6 +19,10 @@ use crate::inventory::product::postgres::existing::ExistingSettings;
 pub struct Machine {
     pub name: String,
     pub address: Ipv4Addr,
+    /// The name by which `ssh` reaches the node. Its address is then unknown until it has been probed.
+    pub alias: Option<String>,
+    /// The port of its sshd, if that is not 22.
+    pub port: Option<u16>,
     /// The node's place in the overlay, if the machines share no subnet.
     pub overlay: Option<OverlaySeat>,
 }
@@ -32,18 +35,31 @@ pub struct OverlaySeat {
 
 impl Machine {
     pub fn new(name: impl Into<String>, address: Ipv4Addr) -> Self {
-        Self { name: name.into(), address, overlay: None }
+        Self { name: name.into(), address, alias: None, port: None, overlay: None }
+    }
+
+    /// Describes the node at a destination of `ssh`.
+    pub fn at(name: &str, destination: &str) -> Self {
+        destination.parse().map_or_else(
+            |_| Self { alias: Some(destination.to_owned()), ..Self::new(name, Ipv4Addr::UNSPECIFIED) },
+            |address| Self::new(name, address),
+        )
+    }
+
+    pub fn destination(&self) -> String {
+        self.alias.clone().unwrap_or_else(|| self.address.to_string())
+    }
+
+    fn login_lines(&self) -> String {
+        let is_separate = self.alias.is_some() || self.overlay.is_some();
+        let host = is_separate.then(|| format!("ssh_host = {}\n", quoted(&self.destination())));
+        host.into_iter().chain(self.port.map(|port| format!("port = {port}\n"))).collect()
     }
 
     fn block(&self, roles: &[String]) -> String {
-        let Some(OverlaySeat { address, site }) = self.overlay else {
-            return node_block(&self.name, self.address, roles);
-        };
-        format!(
-            "{}ssh_host = \"{}\"\nsite = \"site{site}\"\n",
-            node_block(&self.name, address, roles),
-            self.address
-        )
+        let address = self.overlay.as_ref().map_or(self.address, |seat| seat.address);
+        let site = self.overlay.as_ref().map_or_default(|seat| format!("site = \"site{}\"\n", seat.site));
+        node_block(&self.name, address, roles) + &self.login_lines() + &site
     }
 }
 
@@ -52,7 +68,7 @@ impl Machine {
 pub struct InventoryDraft {
     pub cluster: String,
     /// The SSH user on all nodes.
-    pub user: String,
+    pub user: Option<String>,
     pub ssh_config: Option<String>,
     pub subnet: Cidr,
     pub gateway: Option<Ipv4Addr>,
@@ -97,21 +113,24 @@ impl InventoryDraft {
         parse("the new file", self.text().as_bytes())
     }
 
-    /// Returns an inventory with only the settings needed to connect to the nodes. It has no spans,
-    /// because its values do not come from a file.
+    /// Returns an inventory with only the settings needed to connect to the nodes.
     pub fn connection_inventory(&self) -> Result<Inventory, Problems> {
         let head =
             format!("[cluster]\nname = \"new\"\nha = false\n[network]\nsubnet = \"{}\"\n", self.subnet);
-        let ssh = self.ssh_table();
-        let nodes: String =
-            self.all().map(|machine| node_block(&machine.name, machine.address, &[])).collect();
-        let text = head + &ssh + &nodes + "[etcd]\nenabled = false\n[postgres]\nenabled = false\n";
-        Ok(Inventory { spans: Spans::default(), ..parse("the machines", text.as_bytes())? })
+        let block = |(machine, number): (&Machine, u32)| {
+            let placeholder = Ipv4Addr::from_bits(Ipv4Addr::new(198, 18, 0, 0).to_bits() + number);
+            let address = if machine.alias.is_some() { placeholder } else { machine.address };
+            Machine { address, ..machine.clone() }.block(&[])
+        };
+        let nodes: String = self.all().zip(1..).map(block).collect();
+        let text =
+            head + &self.ssh_table() + &nodes + "[etcd]\nenabled = false\n[postgres]\nenabled = false\n";
+        parse("the machines", text.as_bytes())
     }
 
     fn ssh_table(&self) -> String {
-        let keys =
-            [("user", Some(&self.user).filter(|user| *user != "root")), ("config", self.ssh_config.as_ref())];
+        let user = self.user.as_ref().filter(|user| *user != "root" || self.ssh_config.is_some());
+        let keys = [("user", user), ("config", self.ssh_config.as_ref())];
         let lines: String = keys
             .into_iter()
             .filter_map(|(key, value)| Some(format!("{key} = {}\n", quoted(value?))))
@@ -166,9 +185,13 @@ impl InventoryDraft {
                 "\n# Clients connect to these virtual IPs, which move to a healthy node. Keep them outside\n# your router's DHCP range.\n[vip]\n{vips}"
             )
         } else if self.has_overlay() {
-            "\n# Connects the nodes over UDP port 51820.\n[wireguard]\n\n\
-             # Applications connect to their own node, which forwards to the primary.\n[haproxy]\nlocal = true\n"
-                .to_owned()
+            let aliased = self.all().filter(|machine| machine.alias.is_some());
+            let endpoints: String =
+                aliased.map(|one| format!("endpoints.{} = \"{}\"\n", one.name, one.address)).collect();
+            format!(
+                "\n# Connects the nodes over UDP port 51820.\n[wireguard]\n{endpoints}\n\
+                 # Applications connect to their own node, which forwards to the primary.\n[haproxy]\nlocal = true\n"
+            )
         } else if self.all().count() > 1 {
             "\n# Without a VIP, applications connect to HAProxy, which forwards to the primary.\n[haproxy]\n"
                 .to_owned()
@@ -274,6 +297,7 @@ impl InventoryDraft {
                 "\n[truenas]\nname         = \"{}\"\naddress      = \"{}\"\netcd_members = {votes}\n",
                 nas.name, nas.address
             ));
+            text.push_str(&nas.login_lines());
             text.extend(self.truenas.map(|host| {
                 format!("runs_on = \"{host}\"\ndataset = \"/mnt/tank/hacluster\" # on your pool\nsnapshot_retention_days = 7\n\
                      \n# Lets the NAS serve alone if the nodes fail minutes apart.\n[etcd]\nlast_man_standing = true\n")
@@ -292,7 +316,7 @@ mod tests {
         let node = |at: usize| machine(&format!("node{at}"), 100 + u8::try_from(at).unwrap());
         InventoryDraft {
             cluster: "cold".to_owned(),
-            user: "admin".to_owned(),
+            user: Some("admin".to_owned()),
             ssh_config: None,
             subnet: Cidr::new(Ipv4Addr::new(192, 168, 15, 0), 24),
             gateway: Some(Ipv4Addr::new(192, 168, 15, 1)),

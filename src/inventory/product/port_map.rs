@@ -4,7 +4,7 @@
 //! port scan.
 
 use crate::inventory::port_map::AllowedClients::{Clients, Lan, Operators, Pods, Role, SshUsers};
-use crate::inventory::port_map::Number::{Application, Fixed, FixedIf, Key, Member, Setting, Ssh};
+use crate::inventory::port_map::Number::{Application, Fixed, FixedIf, Key, Member, Setting, Ssh, Temporary};
 use crate::inventory::port_map::{AllowedClients, PortRule, row};
 
 const ETCD: AllowedClients = Role("etcd");
@@ -57,6 +57,10 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
         .at(Key("postgres.port", |t| Some(t.postgres.port)))
         .open(&[PATRONI, Clients], "client connections and streaming replication")
         .authenticated_by("password, or as in [[postgres.hba]]"),
+    row("branches", "branches", "patroni", "tcp")
+        .at(Temporary(15450, 15457, "backup"))
+        .open(&[Role("docker"), Clients], "client connections to the branches that run on the node")
+        .authenticated_by("the branch's own password"),
     row("patroni", "Patroni's REST API", "patroni", "tcp")
         .at(Key("postgres.rest_port", |t| Some(t.postgres.rest_port)))
         .open(
@@ -113,7 +117,7 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
     local("kube-proxy's health", "k3s_node", 10256),
     row("kubelet", "kubelet", "k3s_node", "tcp")
         .at(Fixed(10250))
-        .open(&[K3S, Pods], "logs, exec, metrics")
+        .open(&[K3S_NODE, Pods], "logs, exec, metrics")
         .authenticated_by(KUBERNETES),
     row("flannel", "flannel", "k3s_node", "udp")
         .at(Fixed(8472))

@@ -94,6 +94,9 @@ fn parse_prefix(text: &str, address: Ipv4Addr, prefix: Option<&str>) -> Result<u
         let invalid = InvalidValue::new(CODE, format!("is {text:?}; the prefix length must be from 0 to 32"));
         match prefix.parse().ok().and_then(|netmask| ipnet::ipv4_mask_to_prefix(netmask).ok()) {
             Some(bits) => invalid.correct(&Cidr::new(address, bits).to_string()),
+            None if address.octets()[1..] != [0; 3] && address.octets()[2..] == [0; 2] => {
+                invalid.guess(&format!("{address}/16"))
+            }
             None => invalid.guess(&likely.to_string()),
         }
     })

@@ -46,6 +46,20 @@ pub(crate) fn image(text: &str) -> Result<(), InvalidValue> {
     }
 }
 
+/// Returns the name under which containerd stores an image.
+pub(crate) fn full_name(image: &str) -> String {
+    let (tagged, digest) =
+        image.split_once('@').map_or((image, None), |(start, digest)| (start, Some(digest)));
+    let (name, tag) =
+        tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((tagged, "latest"));
+    let (registry, path) =
+        name.split_once('/').filter(|(first, _)| is_registry(first)).unwrap_or(("docker.io", name));
+    let registry = if registry == "index.docker.io" { "docker.io" } else { registry };
+    let library = if registry == "docker.io" && !path.contains('/') { "library/" } else { "" };
+    let version = digest.map_or_else(|| format!(":{tag}"), |digest| format!("@{digest}"));
+    format!("{registry}/{library}{path}{version}")
+}
+
 /// Returns true if the first component of a name is a host with an optional port.
 fn is_registry(text: &str) -> bool {
     let (host, port) = text.rsplit_once(':').filter(|_| !text.ends_with(']')).unwrap_or((text, "1"));

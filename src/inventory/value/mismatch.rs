@@ -138,6 +138,12 @@ impl Mismatch<'_, '_> {
 
     /// Proposes an example. Without one, the hint shows `form`, or else describes the type.
     fn example(&self, invalid: InvalidValue, form: &str) -> InvalidValue {
+        // In Patroni's own configuration, this key is the switch.
+        if self.path == "postgres.synchronous_mode"
+            && let Some(is_on) = self.value.as_bool()
+        {
+            return invalid.help(format!("replace the line with synchronous = {is_on}"));
+        }
         let expects = self.expected.description;
         let mut examples =
             example::at_path(self.schema, self.path).into_iter().chain(first_quoted_value(expects));

@@ -6,6 +6,7 @@ use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error, ErrorKind, context};
 
 use super::quantity::parse_quantity;
+use super::size::mebibytes;
 use super::variable_value::Part;
 use super::volume::Volume;
 use crate::base::url::UrlParts;
@@ -13,6 +14,7 @@ use crate::base::url::UrlParts;
 pub(crate) fn register(env: &mut Environment<'static>) {
     env.add_filter("url_parts", url_parts);
     env.add_filter("quantity", |text: &str| parse_quantity(text).ok_or_else(|| invalid(text, "a quantity")));
+    env.add_filter("mib", |text: &str| mebibytes(text).ok_or_else(|| invalid(text, "a size")));
     env.add_filter("prefix_length", |text: &str| {
         text.split_once('/')
             .and_then(|(_, bits)| bits.parse::<u8>().ok())

@@ -48,12 +48,14 @@ impl<'t> Volume<'t> {
 }
 
 /// Mounts of these paths hold no data of a container. `hacluster-compose` has the same list.
-const SYSTEM_PATHS: &str = "/dev /proc /run /sys /tmp /var/run /var/lib/docker /lib/modules \
+const SYSTEM_PATHS: &str = "/dev /proc /run /sys /tmp /var/run /lib/modules \
+    /var/lib/docker/containers /var/lib/docker/volumes \
     /etc/localtime /etc/timezone /etc/hosts /etc/resolv.conf /etc/machine-id";
 
 /// Returns whether a writable mount of `path` is known to need no backup.
 pub(crate) fn is_system_path(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "sock")
+        || path == Path::new("/var/lib/docker")
         || SYSTEM_PATHS.split(' ').any(|outer| path.starts_with(outer))
 }
 
@@ -75,6 +77,10 @@ impl Value for VolumeText {
                 let kept = if options.split(',').any(|word| word == "ro") { ":ro" } else { "" };
                 let message = format!("is {}, but the only option of a volume is :ro", quoted(text));
                 return Err(InvalidValue::new("HAC-E030", message).correct(&format!("{source}{kept}")));
+            }
+            if Volume::parse(text).source.split('/').any(|part| part == "..") {
+                let message = format!("is {}, but the path of a volume cannot contain ..", quoted(text));
+                return Err(InvalidValue::new("HAC-E030", message).help("write the direct path"));
             }
             if Volume::parse(text).is_valid() {
                 return Ok(Self(text.to_owned()));

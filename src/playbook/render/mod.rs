@@ -12,6 +12,7 @@
 
 mod filters;
 mod foreign_syntax;
+pub(crate) mod memory;
 mod output;
 mod templates;
 
@@ -64,6 +65,7 @@ pub enum RenderError {
 pub struct Renderer {
     env: Environment<'static>,
     sources: BTreeMap<String, Arc<Source>>,
+    first_replacement: Option<Arc<Source>>,
     secrets_missing: Arc<AtomicBool>,
     /// One problem for each file in the template directory that could not be read.
     pub read_errors: Vec<Problem>,
@@ -91,7 +93,11 @@ impl Renderer {
         env.add_function("authority", move || ca_bundle(secrets.as_deref(), &flag));
         let by_name = sources.clone();
         env.set_loader(move |name| Ok(by_name.get(name).map(|source| template_text(source))));
-        Self { env, sources, secrets_missing, read_errors, local: Arc::default() }
+        let is_included =
+            |name: &str| sources.values().any(|other| other.is_built_in && other.text.contains(name));
+        let first_replacement = sources.iter().find(|(name, one)| !one.is_built_in && is_included(name));
+        let first_replacement = first_replacement.map(|(_, source)| Arc::clone(source));
+        Self { env, sources, first_replacement, secrets_missing, read_errors, local: Arc::default() }
     }
 
     /// Makes `secret(name)` and `authority()` return the result of `lookup` instead of real secrets.
@@ -149,7 +155,12 @@ impl Renderer {
     pub fn template(&self, name: &str, context: &Value) -> Result<String, RenderError> {
         let context =
             self.sources.get(name).map_or_else(|| context.clone(), |source| view_of(source, context));
-        let rendered = self.env.get_template(name).and_then(|template| output::render(&template, &context));
+        let render = || self.env.get_template(name).and_then(|template| output::render(&template, &context));
+        // A built-in template can include one that the user has replaced.
+        let source =
+            self.sources.get(name).filter(|source| !source.is_built_in).or(self.first_replacement.as_ref());
+        let start = source.map(|source| SourceLocation { source: Arc::clone(source), span: 0..0 });
+        let rendered = start.map_or_else(render, |start| memory::limited(&start, render));
         rendered.map_err(|error| {
             if self.secrets_missing.swap(false, Ordering::Relaxed) {
                 return RenderError::NoSecrets;
@@ -185,14 +196,16 @@ impl Renderer {
         }
         let template = self.env.template_from_named_str(PLAYBOOK_STRING, text);
         template
-            .and_then(|template| output::render(&template, &view_of(&at.source, context)))
+            .and_then(|template| {
+                memory::limited(at, || output::render(&template, &view_of(&at.source, context)))
+            })
             .map_err(|error| playbook_problem(&error, at).into())
     }
 
     /// Evaluates an expression such as `postgres.enabled`.
     pub fn expression(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Value, Problems> {
-        let value = self.env.compile_expression(text).and_then(|e| e.eval(view_of(&at.source, context)));
-        value.map_err(|error| playbook_problem(&error, at).into())
+        let evaluate = || self.env.compile_expression(text)?.eval(view_of(&at.source, context));
+        memory::limited(at, evaluate).map_err(|error| playbook_problem(&error, at).into())
     }
 
     /// Returns the dotted names of the variables that a template reads, such as `vip.database`.

@@ -19,7 +19,7 @@ use std::ops::Range;
 
 pub use line::find_secret_span;
 pub use mask::SecretMask;
-pub use name::is_secret_name;
+pub use name::{can_be_secret, is_secret_name};
 
 pub const REDACTED: &str = "(hidden)";
 

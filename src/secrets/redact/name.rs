@@ -11,8 +11,16 @@ const ORDINARY_WORDS: &[&str] = &["compass", "encompass", "bypass", "surpass", "
 const SERVICE_SECRET_NAMES: &[&str] = &["requirepass", "masterauth"];
 /// The suffix of names that denote keys. Keys are secret unless [`PUBLIC_KEY_SUFFIXES`] lists them.
 const KEY_SUFFIX: &str = "_key";
-const PUBLIC_KEY_SUFFIXES: &[&str] =
-    &["public_key", "pub_key", "host_key", "primary_key", "foreign_key", "sort_key"];
+const PUBLIC_KEY_SUFFIXES: &[&str] = &[
+    "public_key",
+    "pub_key",
+    "publishable_key",
+    "site_key",
+    "host_key",
+    "primary_key",
+    "foreign_key",
+    "sort_key",
+];
 /// The suffixes of names that describe a secret but do not hold one.
 const METADATA_SUFFIXES: &[&str] =
     &["_file", "_path", "_dir", "_command", "_encryption", "_ttl", "_lifetime", "_type", "_length", "_id"];
@@ -37,6 +45,27 @@ pub fn is_secret_name(name: &str) -> bool {
         || name.split('_').any(is_secret_word)
         || SERVICE_SECRET_NAMES.contains(&&*name)
         || (name.ends_with(KEY_SUFFIX) && !PUBLIC_KEY_SUFFIXES.iter().any(|open| name.ends_with(open)))
+}
+
+/// Returns whether `value` may be a secret, given a name that suggests one.
+pub fn can_be_secret(name: &str, value: &str) -> bool {
+    let is_random = |word: &str| {
+        word.len() >= 24
+            || (word.len() >= 12
+                && word.matches(char::is_numeric).count() > 1
+                && word.contains(char::is_alphabetic))
+    };
+    let is_switch = ["yes", "no", "on", "off", "0", "1", "true", "false"].contains(&&*value.to_lowercase());
+    let is_place = ["/", "./", "http://", "https://"].iter().any(|start| value.starts_with(start))
+        && value.matches('/').count() > 1
+        && !value.contains(['?', '@', '=', '+']);
+    // In `PASSWORD_RESET_TIMEOUT`, the secret is only the subject.
+    let name = to_snake_case(name);
+    let is_suffix =
+        |word: &&str| ["base", "hash", "id", "value"].contains(word) || word.parse::<u32>().is_ok();
+    let head = name.rsplit('_').find(|word| !is_suffix(word)).unwrap_or_default();
+    let is_named = head == "key" || head == "salt" || is_secret_name(head);
+    value.split(|c: char| !c.is_alphanumeric()).any(is_random) || (is_named && !is_switch && !is_place)
 }
 
 /// Converts names such as `PrivateKey`, `private-key` and `private.key` to `private_key`.

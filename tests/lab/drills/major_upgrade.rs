@@ -33,6 +33,10 @@ echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.d/hac.c
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -q && apt-get install -y -q /srv/old/*.deb";
 
+/// A container has no loop devices of its own.
+const LOOP_DEVICES: &str =
+    "mknod /dev/loop-control c 10 237; for n in $(seq 0 31); do mknod /dev/loop$n b 7 $n; done";
+
 /// A script that replaces `pg_upgrade` with a wrapper that passes `--check` but fails the real
 /// upgrade.
 const BREAK_PG_UPGRADE: &str = "cd /usr/lib/postgresql/17/bin && mv pg_upgrade pg_upgrade.real
@@ -72,6 +76,9 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit("version = 17", "version = 15")?;
     stage.workdir.edit("[timescaledb]\nhosts = [\"node1\"]\n", "")?;
     stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
+    stage.workdir.edit("[branches]\nenabled = false", "[branches]\nhosts = [\"node2\"]\nsize = \"2GB\"")?;
+    stage.lab.run(seconds(300), &["packages", "xfsprogs"])?;
+    stage.lab.sh("node2", LOOP_DEVICES)?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     wait_for_first_backup(stage)?;
     query_primary(stage, "create table kept as select generate_series(1, 100000) as id")?;
@@ -106,8 +113,25 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &["backup", "now", "--full"])?;
     let backups = stage.lab.sh("nas", "runuser -u postgres -- pgbackrest info")?;
     ensure!(backups.contains("(17)") && backups.matches("full backup").count() > 1, "{backups}");
+    undo_and_branch(stage)?;
     stage.record_measurement("write downtime", gap);
     Ok(format!("{:.0} s, writes were down for {gap:.0} s", upgraded.took.as_secs_f64()))
+}
+
+/// The base copy had the old version.
+fn undo_and_branch(stage: &mut Stage) -> Result {
+    let has_base_copy =
+        "for _ in $(seq 90); do hacluster status | grep 'base copy.*ready' && exit; sleep 1; done; exit 1";
+    stage.workdir.shell(&stage.lab, seconds(300), has_base_copy)?.run()?.ok()?;
+    let xid = query_primary(stage, "with gone as (delete from kept) select txid_current()")?;
+    for command in [&["undo", &xid, "--auto-approve"][..], &["branch", "create", "new"]] {
+        let output = stage.expect(0, command)?;
+        ensure!(!output.combined().contains("restored a backup"), "{}", output.describe());
+    }
+    ensure_rows_and_version(stage, "100000|5000050000|17", "after an undo")?;
+    let rows = stage.expect(0, &["psql", "--branch", "new", "--", "-XAtc", "select count(*) from kept"])?;
+    ensure!(rows.stdout.trim() == "100000", "{}", rows.describe());
+    Ok(())
 }
 
 /// Checks the row totals and the server version. `phase` is the prefix of the error message.

@@ -17,6 +17,8 @@ mod member_commands;
 mod drill_command;
 mod rotate_ca;
 mod bookworm;
+mod debian_testing;
+mod ssh_setups;
 mod boot_order;
 mod busy_database;
 mod s3_faults;
@@ -79,6 +81,7 @@ mod lockout;
 mod main_design;
 mod major_upgrade;
 mod masked_copy;
+mod mistakes;
 mod online_upgrade;
 mod members;
 mod node_down;
@@ -206,6 +209,8 @@ const OTHERS: &[&[Drill]] = &[
     backup_copies::DRILLS,
     backup_faults::DRILLS,
     bookworm::DRILLS,
+    debian_testing::DRILLS,
+    ssh_setups::DRILLS,
     boot_order::DRILLS,
     busy_database::DRILLS,
     cgroup_v2::DRILLS,
@@ -263,6 +268,7 @@ const OTHERS: &[&[Drill]] = &[
     major_upgrade::DRILLS,
     online_upgrade::DRILLS,
     masked_copy::DRILLS,
+    mistakes::DRILLS,
     member_commands::DRILLS,
     members::DRILLS,
     mount_point::DRILLS,

@@ -5,17 +5,18 @@ It runs upstream programs for everything else: etcd, kubectl, kube-apiserver and
 kube-controller-manager, and on hosts that can run containers also kube-scheduler, containerd, the
 kubelet and kube-proxy. `lab kubernetes` installs the Kubernetes programs.
 
-`pod_network` replaces flannel, and the CoreDNS pod only sleeps. Agents, the Helm controller,
+`pod_network` replaces flannel, and the CoreDNS pod only sleeps. Agents, image lists, the Helm controller,
 secrets encryption, scheduled snapshots and their retention are not implemented."""
 import os
 import sys
 
-from programs import DIRECTORY, exec_kubectl
+from programs import exec_kubectl
 
 words = sys.argv[1:]
 if os.path.basename(sys.argv[0]) == "kubectl":
     exec_kubectl(words)
 
+import images
 import server
 import snapshot
 
@@ -31,6 +32,8 @@ match words:
     case ["etcd-snapshot", "delete", *_, name]:
         snapshot.delete(name)
     case ["crictl", *rest]:
-        os.execv(f"{DIRECTORY}/crictl", ["crictl", f"--runtime-endpoint=unix://{server.node.SOCKET}", *rest])
+        images.crictl(rest)
+    case ["ctr", *rest]:
+        images.ctr(rest)
     case _:
         sys.exit(f"this stand-in for K3s does not know: {words}")

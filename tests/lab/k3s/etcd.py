@@ -96,6 +96,7 @@ def start(node, address, join, words):
     return subprocess.Popen([
         "etcd", f"--name={name}", f"--data-dir={DB}", *state, *ours, *(f"--{word}" for word in words),
         "--client-cert-auth", "--peer-client-cert-auth", "--log-level=error",
+        "--election-timeout=5000", "--heartbeat-interval=500",
         f"--listen-client-urls=https://127.0.0.1:2379,https://{address}:2379",
         f"--listen-client-http-urls={GATEWAY}", "--listen-metrics-urls=http://127.0.0.1:2381",
         f"--advertise-client-urls=https://{address}:2379", f"--listen-peer-urls={peer}",

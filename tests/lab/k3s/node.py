@@ -63,17 +63,9 @@ def start_containerd():
         return subprocess.Popen(command, env=environment, stderr=log, preexec_fn=programs.exit_with_parent)
 
 
-def default_resolv_conf():
-    """On a node without a name server, K3s gives pods a public one. The stand-in gives them the lab's router."""
-    if "nameserver" in Path("/etc/resolv.conf").read_text():
-        return "/etc/resolv.conf"
-    Path(AGENT, "resolv.conf").write_text("nameserver 192.168.15.1\n")
-    return f"{AGENT}/resolv.conf"
-
-
 class Node:
     def __init__(self, config, client):
-        self.config, self.client = config, client
+        self.config, self.client, self.tried = config, client, set()
         self.path = f"/api/v1/nodes/{config['node-name']}"
 
     def start(self):
@@ -102,11 +94,11 @@ class Node:
             "node-ip": config["node-ip"],
             "protect-kernel-defaults": config.get("protect-kernel-defaults", False),
             "read-only-port": 0,
-            "resolv-conf": config.get("resolv-conf") or default_resolv_conf(),
+            "resolv-conf": config["resolv-conf"],
             "tls-cert-file": f"{TLS}/serving-kubelet.crt",
             "tls-private-key-file": f"{TLS}/serving-kubelet.key",
         }
-        return programs.start("kubelet", flags, config.get("kubelet-arg", []))
+        return programs.start("kubelet", flags | {"fail-cgroupv1": "true"}, config.get("kubelet-arg", []))
 
     def start_proxy(self):
         flags = {
@@ -128,12 +120,14 @@ class Node:
         pod_network.configure(self.config, self.client.items("/api/v1/nodes?resourceVersion=0"))
 
     def import_images(self):
-        """Imports each new image archive. A failed import is repeated on the next call."""
+        """Imports each new image archive. As in K3s, a failed import is not repeated before the next start."""
         for archive in glob.glob(f"{programs.DIRECTORY}/*.tar") + glob.glob(f"{AGENT}/images/*.tar"):
             marker = Path(f"{AGENT}/containerd/imported-{os.path.basename(archive)}")
-            command = ["ctr", "--address", SOCKET, "--namespace", "k8s.io", "images", "import", archive]
-            if not marker.exists() and subprocess.run(command, check=False).returncode == 0:
-                marker.touch()
+            if not marker.exists() and archive not in self.tried:
+                self.tried.add(archive)
+                command = ["ctr", "--address", SOCKET, "--namespace", "k8s.io", "images", "import", archive]
+                if subprocess.run(command, check=False).returncode == 0:
+                    marker.touch()
 
 
 class HealthHandler(BaseHTTPRequestHandler):

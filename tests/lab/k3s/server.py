@@ -1,4 +1,5 @@
 """A K3s server: it bootstraps or joins a cluster, and then runs Kubernetes until one of its programs exits."""
+import itertools
 import os
 import time
 from urllib.parse import urlsplit
@@ -14,10 +15,14 @@ import programs
 import settings
 import supervisor
 
+PROMOTION_SECONDS = 15
+TICKS = itertools.count()
+
 
 def tick(processes):
     """Waits for a second. As in K3s, the failure of any component ends the whole server."""
-    etcd.promote()
+    if next(TICKS) % PROMOTION_SECONDS == 0:
+        etcd.promote()
     time.sleep(1)
     for process in processes:
         if process.poll() is not None:

@@ -23,8 +23,8 @@ machine_apt() {
 }
 
 # Succeeds if the keyring has the key of the hosts' Debian release. Old Debian 12 keyrings lack the keys of
-# Debian 13.
-keyring_knows_suite() { [[ $(gpg --show-keys "$KEYRING" 2>/dev/null) == *"/$SUITE)"* ]]; }
+# Debian 13, which also sign Debian testing.
+keyring_knows_suite() { [[ $(gpg --show-keys "$KEYRING" 2>/dev/null) == *"/${SUITE/forky/trixie})"* ]]; }
 
 prepare_machine() {
     local missing

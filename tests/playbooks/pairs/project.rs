@@ -49,6 +49,12 @@ impl Project {
         inventory::load(&self.files.path().join(name), Catalog::built_in())
     }
 
+    /// Loads another text in the place of the project's inventory.
+    pub(super) fn load_text(&self, text: &str) -> Result<Inventory, Problems> {
+        fs::write(self.files.path().join("cluster.toml"), text).unwrap();
+        self.load("cluster.toml")
+    }
+
     /// Returns the facts of a machine with the project's operating system.
     pub(super) fn facts(&self, host: &Host) -> Facts {
         let interface =

@@ -61,7 +61,7 @@ impl ClusterRenderer {
         Self { secrets: Mutex::new(secrets.set("own-ca", Secret::new(own.cert_pem))), leaf }
     }
 
-    fn cluster(&self, inventory: Inventory) -> Cluster {
+    pub(super) fn cluster(&self, inventory: Inventory) -> Cluster {
         let known = self.secrets.lock().unwrap().clone();
         let mut cluster = Cluster::with_secrets(inventory, &known);
         let mut shared = self.secrets.lock().unwrap();
@@ -153,7 +153,7 @@ fn describe_resource(cluster: &Cluster, resource: &Resource, host: &Host, facts:
     })
 }
 
-fn fields_and_text(kind: &Kind) -> (Value, Option<String>) {
+pub(super) fn fields_and_text(kind: &Kind) -> (Value, Option<String>) {
     let exposed = |text: &Option<Secret>| text.as_ref().map(|text| text.expose().to_owned());
     match kind {
         Kind::File(file) => (json!(**file), exposed(&file.text)),

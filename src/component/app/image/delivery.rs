@@ -14,6 +14,7 @@ use tokio::sync::Mutex;
 
 use super::engine::{Engine, StoredImage};
 use crate::base::printed_command::HACLUSTER;
+use crate::component::app::operations::Application;
 use crate::exec::{Delivery, Event, EventSink, upload_file};
 use crate::inventory::product::app::DockerApp;
 use crate::playbook::expand::Resource;
@@ -78,6 +79,25 @@ impl ImageDelivery {
             directory: inventory_state_dir(&workspace.file).join(format!("images-{}", std::process::id())),
             progress: Mutex::default(),
         }
+    }
+
+    /// Brings `image`, or the image of the current source, to `host` outside a release. Returns its name, or `None` if
+    /// the application has no build.
+    pub(crate) async fn send_for_check(
+        mut self,
+        app: &Application<'_>,
+        image: Option<&str>,
+        host: &str,
+        links: &Links,
+        sink: &dyn EventSink,
+    ) -> Result<Option<String>, String> {
+        let Some(mut build) = self.builds.iter().find(|build| build.app == app.name()).cloned() else {
+            return Ok(None);
+        };
+        let current = build.source.as_ref().map_or(&*build.image, |(_, current)| current);
+        build.image = image.unwrap_or(current).to_owned();
+        self.app_nodes.extend(app.nodes.iter().map(|node| ((*node).to_owned(), build.image.clone())));
+        self.send(&build, host, links, sink).await.map(|()| Some(build.image))
     }
 
     async fn send(

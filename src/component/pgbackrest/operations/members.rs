@@ -34,6 +34,12 @@ pub(crate) struct MemberState {
     pub kept: Vec<String>,
     /// The names of the directories that an interrupted `--discard` has left.
     pub partly_discarded: Vec<String>,
+    /// The position of the running server in the WAL. Only the agent for branches reports this and the next fields.
+    pub position: Option<u64>,
+    #[serde(default)]
+    pub has_snapshots: bool,
+    #[serde(default)]
+    pub branches: Vec<String>,
 }
 
 /// Patroni's view of the cluster.

@@ -11,9 +11,20 @@ use crate::connection::host_agent::HostAgent;
 use crate::report::error::Failure;
 use crate::transport::Connection;
 
+pub(super) const PROGRAM: &str = "pgbackrest.session";
+
 /// Starts an agent whose requests are the methods of the Python class `Restore`.
 pub(crate) async fn start(host: &str, link: &Connection, instance: &Instance) -> Result<HostAgent, Failure> {
-    HostAgent::start("recovery agent", host, link, &instance.session_script()).await
+    start_program(host, link, instance, PROGRAM).await
+}
+
+pub(super) async fn start_program(
+    host: &str,
+    link: &Connection,
+    instance: &Instance,
+    program: &str,
+) -> Result<HostAgent, Failure> {
+    HostAgent::start("recovery agent", host, link, &instance.session_script(program)).await
 }
 
 /// Reads the repository. Timelines that began after `exact_since` get their exact start time.

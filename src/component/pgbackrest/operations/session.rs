@@ -41,6 +41,16 @@ impl<'a> Session<'a> {
         workspace: &'a Workspace,
         instance: Instance,
     ) -> Result<Self, Failure> {
+        Self::open_with(ui, workspace, instance, recovery_agent::PROGRAM).await
+    }
+
+    /// Like `open`, with a `program` that extends the recovery agent.
+    pub(crate) async fn open_with(
+        ui: &'a Ui,
+        workspace: &'a Workspace,
+        instance: Instance,
+        program: &str,
+    ) -> Result<Self, Failure> {
         let reached =
             connect::connect_with_progress(ui, workspace, &workspace.names_with_role("backup")).await?;
         if reached.ok.is_empty() {
@@ -52,7 +62,7 @@ impl<'a> Session<'a> {
         let inspections = hosts.iter().map(|host| async {
             let unreachable = || Failure::new(Reason::Unreachable, format!("{} is unreachable", host.name));
             let link = reached.get(&host.name).ok_or_else(unreachable)?;
-            let mut agent = recovery_agent::start(&host.name, link, &instance).await?;
+            let mut agent = recovery_agent::start_program(&host.name, link, &instance, program).await?;
             let state: MemberState = agent.call("inspect", json!({})).await?;
             let can_lead = host.failover_priority > 0 || instance.component().is_some();
             Ok::<_, Failure>((agent, MemberState { host: host.name.clone(), can_lead, ..state }))
@@ -76,10 +86,14 @@ impl<'a> Session<'a> {
         Ok(Self { ui, workspace, instance, members, reached, locked: None, history_entry: None, started })
     }
 
+    pub(crate) async fn lock(&self, command: &str) -> Result<LockedHosts, Failure> {
+        checkout::lock_cluster(self.ui, self.workspace, &self.reached, command).await
+    }
+
     /// Takes the lock and records the run. From here on, Ctrl-C is delivered through the returned
     /// signals.
     pub(crate) async fn begin(&mut self, arguments: &str) -> Result<StopSignals, Failure> {
-        self.locked = Some(checkout::lock_cluster(self.ui, self.workspace, &self.reached, "restore").await?);
+        self.locked = Some(self.lock("restore").await?);
         for begun in
             join_all(self.members.agents.iter_mut().map(|agent| agent.call::<()>("begin", json!({})))).await
         {

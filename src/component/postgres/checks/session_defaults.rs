@@ -52,11 +52,6 @@ fn check_table(
                 )
             } else if parameters.keys().any(|other| other < name && other.eq_ignore_ascii_case(name)) {
                 ("is set twice", "remove one of the spellings")
-            } else if text.starts_with("secret://") {
-                (
-                    "cannot hold a secret, because every role can read it",
-                    "pass the secret to the application instead",
-                )
             } else if text.trim().is_empty() && name.to_lowercase().ends_with("_preload_libraries") {
                 ("cannot be empty, because every login would then fail", "remove the parameter")
             } else {

@@ -8,6 +8,7 @@ mod upgrade_copy;
 
 use serde::Deserialize;
 
+use crate::base::printed_command::HACLUSTER;
 use crate::facts::Needs;
 use crate::facts::services::sql::{SqlQuery, SqlResult};
 use crate::inventory::{Host, Inventory};
@@ -88,7 +89,9 @@ impl SlotUsage {
         let limit_mb = (*limit_mb)?;
         if self.is_lost {
             return Some(format!(
-                "replication slot {name} exceeded its WAL limit of {limit_mb} MB and is lost: its consumer must resynchronize"
+                "replication slot {name} exceeded its WAL limit of {limit_mb} MB and is lost: its consumer must resynchronize; \
+                 first run `{HACLUSTER} psql -c \"select pg_drop_replication_slot('{name}')\"`, after which Patroni \
+                 creates a declared slot again and may restart the replicas"
             ));
         }
         let message = || {

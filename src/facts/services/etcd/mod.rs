@@ -1,5 +1,4 @@
-//! The probe of an etcd member, and the facts that the probe returns. The probe uses only curl, so
-//! it does not require etcdctl.
+//! The probe of an etcd member, and the facts that the probe returns.
 
 mod response;
 mod view;
@@ -8,7 +7,9 @@ pub use view::EtcdView;
 
 pub(crate) use response::parse_fact;
 
-use crate::base::shell::quote;
+use std::path::Path;
+
+use crate::base::shell::{quote, words};
 use crate::facts::services::rest::{CONNECT_SECONDS, REST_SECONDS, WRITE_STATUS};
 use crate::facts::task::Task;
 
@@ -19,6 +20,8 @@ pub struct EtcdEndpoint {
     pub client_url: String,
     /// The metrics URL, such as `http://127.0.0.1:2481`.
     pub metrics_url: String,
+    /// The peer URL. Empty if the member has no users.
+    pub peer_url: String,
     pub data: String,
     /// The path of the client certificate and key, without the `.crt` or `.key` extension.
     pub identity: String,
@@ -77,6 +80,14 @@ pub(crate) fn probe_task(endpoint: &EtcdEndpoint) -> Task {
         request("/v3/cluster/member/list", "{}"),
         request("/v3/kv/range", r#"{"key":"AA=="}"#),
     );
+    // Since 3.5.28, the gateway wants a login, which needs a quorum. A certificate and the peer port do not.
+    let requests = format!(
+        "answers=$({requests}); failed=$?; printf '%s\\n' \"$answers\"\n\
+         case $answers in *raftIndex*) ;; *'user name is empty'*)\n\
+         {} endpoint status; curl -q --http1.1 {tls} {};; esac\n[ $failed = 0 ]",
+        etcdctl(endpoint),
+        quote(&format!("{}/members", endpoint.peer_url)),
+    );
     let mark = |test, name, line| {
         Task::file_test(test, &format!("{data}/member/{name}")).and(&Task::print_line(line))
     };
@@ -95,6 +106,20 @@ pub(crate) fn curl_options(endpoint: &EtcdEndpoint) -> String {
         quote(&format!("{identity}.crt")),
         quote(&format!("{identity}.key"))
     )
+}
+
+/// Returns the command that runs etcdctl as etcd's root user, with JSON output.
+pub(crate) fn etcdctl(endpoint: &EtcdEndpoint) -> String {
+    let root = Path::new(&endpoint.identity).with_file_name("etcdctl").display().to_string();
+    let options = [
+        format!("--endpoints={}", endpoint.client_url),
+        format!("--cacert={}", endpoint.ca),
+        format!("--cert={root}.crt"),
+        format!("--key={root}.key"),
+        format!("--command-timeout={REST_SECONDS}s"),
+    ];
+    // /usr/local/sbin has a wrapper for operators, whose variables would conflict with the options.
+    format!("PATH=/usr/local/bin:/usr/bin etcdctl -w json {}", words(options.iter().map(String::as_str)))
 }
 
 /// Returns the script that checks the health of a member on another host. It gives up quickly if

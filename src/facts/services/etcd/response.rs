@@ -19,7 +19,7 @@ pub(crate) fn parse_fact(body: &str) -> EtcdFact {
         is_rebuilt: has_line("rebuilt"),
         ..EtcdFact::default()
     };
-    for json in json_responses(body) {
+    for json in json_responses(body).map(as_gateway_response) {
         if let Some(health) = json.get("health") {
             fact.is_healthy = health.as_str() == Some("true");
         } else if let Some(members) = json.get("members").and_then(Value::as_array) {
@@ -46,14 +46,28 @@ pub(crate) fn parse_fact(body: &str) -> EtcdFact {
     fact
 }
 
+/// Gives the lists from etcdctl and from the peer port the form of the gateway's responses.
+fn as_gateway_response(json: Value) -> Value {
+    match json {
+        Value::Array(mut rows) if rows.first().is_some_and(|row| row["Status"].is_object()) => {
+            rows[0]["Status"].take()
+        }
+        Value::Array(rows) if rows.first().is_some_and(|row| row["peerURLs"].is_array()) => {
+            serde_json::json!({ "members": rows })
+        }
+        other => other,
+    }
+}
+
 fn string_field(json: &Value, key: &str) -> Option<String> {
     json.get(key).and_then(Value::as_str).map(str::to_owned)
 }
 
-/// Returns a number that etcd encodes as a string. Only digits are accepted, because the value may
+/// Returns a number, which the gateway encodes as a string. Only digits are accepted, because the value may
 /// be used in scripts on other hosts.
 fn numeric_field(json: &Value, key: &str) -> Option<String> {
-    string_field(json, key).filter(|id| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit()))
+    let text = json[key].as_u64().map(|number| number.to_string()).or_else(|| string_field(json, key));
+    text.filter(|id| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 /// Extracts the alarm names from a status response, whose `errors` also lists other problems such
@@ -67,7 +81,7 @@ fn parse_alarms(json: &Value) -> Vec<String> {
 fn parse_row(json: &Value) -> Option<EtcdRow> {
     let urls = json.get("peerURLs").and_then(Value::as_array);
     Some(EtcdRow {
-        id: numeric_field(json, "ID")?,
+        id: numeric_field(json, "ID").or_else(|| numeric_field(json, "id"))?,
         name: string_field(json, "name").unwrap_or_default(),
         peer_urls: urls.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect(),
         is_learner: json.get("isLearner").and_then(Value::as_bool).unwrap_or(false),

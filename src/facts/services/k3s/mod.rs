@@ -26,6 +26,7 @@ impl K3sEndpoint {
     fn etcd(&self) -> EtcdEndpoint {
         let server = format!("{}/server", self.data);
         EtcdEndpoint {
+            peer_url: String::new(),
             client_url: "https://127.0.0.1:2382".to_owned(),
             metrics_url: "http://127.0.0.1:2381".to_owned(),
             data: format!("{server}/db/etcd"),

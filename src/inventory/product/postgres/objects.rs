@@ -93,7 +93,7 @@ table! {
         instance: PostgresInstance = PostgresInstance::Cluster;
         /// allow `import backup` to delete the data, as in a staging cluster
         replaceable: bool = false;
-        /// masking rules of `import backup` by column, such as `{ "customers.email" = "email" }`
+        /// masking rules of `import backup` and `branch create --mask` by column, such as `{ "customers.email" = "email" }`
         mask: BTreeMap<String, MaskRule>;
     }
 }

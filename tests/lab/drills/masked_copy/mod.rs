@@ -14,6 +14,12 @@ pub const DRILLS: &[Drill] = &[Drill {
     modifies_hosts: true,
     expected: "no planted value is in the staging database, its files or its backups, also after an interruption",
     run: |stage| {
-        scenario::run(stage, "masked_copy", "install_clusters refusals interrupted copy again", seconds(1200))
+        scenario::download(stage, "masked_copy", seconds(300))?;
+        scenario::run(
+            stage,
+            "masked_copy",
+            "install_clusters refusals interrupted copy again logins",
+            seconds(1200),
+        )
     },
 }];

@@ -98,4 +98,28 @@ again() {
     is 'select count(*) from customers' 1000
 }
 
+download() {
+    "$("$here/../../../python")" -m venv django
+    django/bin/pip install --quiet Django==6.1.4 'psycopg[binary]==3.3.11'
+}
+
+# django ADDRESS PASSWORD ARGUMENT...
+django() { PGHOST=$1 PGPASSWORD=$2 PYTHONPATH=$PWD django/bin/python -B -m django "${@:3}" --settings settings; }
+
+logins() {
+    local source target login='from django.contrib.auth import authenticate; print(authenticate(username="ann", password="planted 1"))'
+    source=(192.168.15.101 "$(production output postgres.shop.password)")
+    target=(192.168.15.102 "$(hacluster output postgres.shop.password)")
+    printf '%s\n' 'SECRET_KEY = "drill"' 'INSTALLED_APPS = ["django.contrib.auth", "django.contrib.contenttypes"]' \
+        'DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "shop", "USER": "shop"}}' >settings.py
+    django "${source[@]}" migrate
+    DJANGO_SUPERUSER_PASSWORD='planted 1' django "${source[@]}" createsuperuser --noinput --username ann --email planted-1@example.com
+    prints 0 ann django "${source[@]}" shell -v0 -c "$login"
+    prints 1 auth_user.password "${COPY[@]}"
+    grep '^"auth_user[.]' "$here/../../../../docs/guides/environments.md" >>shop/staging.toml
+    "${COPY[@]}"
+    prints 0 None django "${target[@]}" shell -v0 -c "$login"
+    is "select count(*) from auth_user where password = '' and email ~ '@example.org$'" 1
+} >&2
+
 run_phases "$@"
