@@ -12,7 +12,10 @@ sql() { PGPASSWORD=$(<password) timeout 20 psql -wXAtq -v ON_ERROR_STOP=1 "${@/#
 admin() { hacluster psql -- -XAtq -v ON_ERROR_STOP=1 app "${@/#/--command=}"; }
 primary() { hacluster --json status | jq -er 'select(.type == "status").patroni_leader.name'; }
 is_healthy() { hacluster status >/dev/null; }
-has_no_failed_unit() { prints 0 '0 loaded units' on "$1" 'systemctl --failed'; }
+has_no_failed_unit() {
+    prints 0 '0 loaded units' on "$1" 'systemctl --failed'
+    prints 1 '' on "$1" 'journalctl -q | grep -B2 -A8 "File .*hacluster_node" >&2'
+}
 
 # Debian testing has no rclone, so the backup host gets that of Debian 13.
 download() { cp "$(HACLUSTER_LAB_OS=trixie lab image)"/srv/repo/rclone_*.deb rclone.deb; }
@@ -50,7 +53,7 @@ fast_failover() {
     eventually sql 'insert into rows default values'
     echo "writes resumed after $((SECONDS - started)) s" >&3
     ((SECONDS - started < 15 && $(sql 'select count(*) from rows') > count))
-    prints 2 'tolerates 0 more' hacluster status
+    prints 4 '2 of 3 alive' hacluster status
     lab boot "$old"
     eventually is_healthy
 }
@@ -87,10 +90,10 @@ rolling_restart() {
 
 lost_slot() {
     local command
-    admin "alter system set max_slot_wal_keep_size = '32MB'" 'select pg_reload_conf()'
+    admin "alter system set max_slot_wal_keep_size = '32MB'" 'alter system set wal_keep_size = 0' 'select pg_reload_conf()'
     for _ in {1..5}; do admin 'insert into rows default values' 'select pg_switch_wal()' checkpoint; done
     command=$(refusal pg_drop_replication_slot hacluster status)
-    admin 'alter system reset max_slot_wal_keep_size' 'select pg_reload_conf()'
+    admin 'alter system reset all' 'select pg_reload_conf()'
     eval "$command"
     eventually prints 0 reserved admin "select wal_status from pg_replication_slots where slot_name = 'feed'"
     eventually is_healthy
