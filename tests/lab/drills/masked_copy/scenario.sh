@@ -115,6 +115,7 @@ logins() {
     django "${source[@]}" migrate
     DJANGO_SUPERUSER_PASSWORD='planted 1' django "${source[@]}" createsuperuser --noinput --username ann --email planted-1@example.com
     prints 0 ann django "${source[@]}" shell -v0 -c "$login"
+    production backup now
     prints 1 auth_user.password "${COPY[@]}"
     grep '^"auth_user[.]' "$here/../../../../docs/guides/environments.md" >>shop/staging.toml
     "${COPY[@]}"

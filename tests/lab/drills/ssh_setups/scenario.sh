@@ -36,15 +36,17 @@ reaches() {
 
 first_contact() {
     lab kill nas
+    # sshd would block a client with this many failed logins and scans.
+    for node in node1 node2 node3; do on $node 'echo PerSourcePenalties no >/etc/ssh/sshd_config.d/penalties.conf; systemctl restart ssh'; done
     mkdir -p .ssh new keys
     cp -p "$HACLUSTER_LAB_CACHE/id_ed25519" keys/lab
     prints 1 'ssh-add FILE' hacluster init $NODE --accept-new
     configure "$KEY" 'User nobody'
-    prints 1 'pass --user' hacluster init db1 --accept-new
+    prints 4 'pass --user' hacluster init db1 --accept-new
     on node1 'cp /root/.ssh/authorized_keys /root/keys
         sed -i "s/^/command=\"echo Log in as ops instead.; exit 142\" /" /root/.ssh/authorized_keys'
-    prints 1 'Log in as ops instead.' hacluster init db1 --user root
-    prints 1 'pass --user' hacluster init db1 --user root
+    prints 4 'Log in as ops instead.' hacluster init db1 --user root
+    prints 4 'pass --user' hacluster init db1 --user root
     on node1 'cp /root/keys /root/.ssh/authorized_keys'
 }
 
