@@ -78,7 +78,7 @@ fn files_do_not_change_the_variables_of_a_pod() {
         lines.map(|line| line.rsplit(')').next().unwrap()[1..].to_owned()).collect::<Vec<_>>()
     };
     let plain = urls("");
-    assert!(!plain.is_empty());
+    assert_ne!(plain, [""; 0]);
     assert_eq!(urls("files = { '/etc/a.ini' = 'a.ini' }"), plain);
 }
 

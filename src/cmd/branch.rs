@@ -162,12 +162,12 @@ async fn create(
     let served: Served = session.run(session.member, "branch", ("serve_branch", fields)).await?;
     let branch = Branch { host: session.host().to_owned(), ..served.branch };
     let host = workspace.hosts.iter().find(|host| host.name == branch.host);
-    let server = format!("{}:{}", host.map_or_default(|host| host.address.to_string()), branch.port);
+    let address = format!("{}:{}", host.map_or_default(|host| host.address.to_string()), branch.port);
     let url = |login: &Login| {
         let [user, database] = [&login.user, &login.database].map(|text| percent_encode(text, ""));
         let password = &login.password;
         // Channel binding proves the server without the cluster's CA, because only the branch knows this password.
-        format!("postgresql://{user}:{password}@{server}/{database}?sslmode=require&channel_binding=require")
+        format!("postgresql://{user}:{password}@{address}/{database}?sslmode=require&channel_binding=require")
     };
     let urls: BTreeMap<_, _> = served.logins.iter().map(|login| (&login.database, url(login))).collect();
     ui.json(&json!({ "type": "branch_created", "branch": branch, "urls": urls }))?;

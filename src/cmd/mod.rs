@@ -61,7 +61,7 @@ use std::ffi::OsString;
 
 use crate::base::printed_command::Invocation;
 use crate::base::printed_command::complete_commands;
-use crate::base::problem::Problem;
+use crate::base::problem::{Problem, Problems};
 use crate::cmd::cli::{Cli, Command, add_second_dashes, is_json_requested};
 use crate::cmd::node::args::NodeCommand;
 use crate::project::options::Globals;
@@ -98,14 +98,8 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         debug_log::enable();
     }
     select_inventory(&cli.globals);
-    let options = ui_options(&cli.globals);
-    crate::playbook::render::memory::ON_EXCESS.get_or_init(|| {
-        Box::new(move |problem| {
-            print_failure(&Ui::new(options), &crate::base::problem::Problems::from(problem).into());
-            std::process::exit(Exit::Error.code().into())
-        })
-    });
-    let ui = Ui::new(options);
+    exit_if_a_template_exhausts_memory(ui_options(&cli.globals));
+    let ui = Ui::new(ui_options(&cli.globals));
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for warning in cli::environment::warnings(variables) {
         ui.note(&warning);
@@ -116,6 +110,15 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         (Err(failure), _) => Err(failure),
     };
     result.inspect_err(|failure| print_failure(&ui, failure)).unwrap_or_else(|failure| failure.exit())
+}
+
+#[expect(clippy::exit, reason = "the rendering thread cannot be stopped")]
+fn exit_if_a_template_exhausts_memory(options: UiOptions) {
+    let report = move |problem: Problem| {
+        print_failure(&Ui::new(options), &Problems::from(problem).into());
+        std::process::exit(Exit::Error.code().into())
+    };
+    crate::playbook::render::memory::ON_EXCESS.get_or_init(|| Box::new(report));
 }
 
 /// Makes printed commands name the inventory, unless it is the default.

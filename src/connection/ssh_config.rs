@@ -135,7 +135,6 @@ impl Hop {
             ('r', value("user")),
         ];
         let proxy = |key| all(key).next().map(|text| expand_tokens(text, &tokens)).transpose();
-        let variable = |name: &str| env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
         let known_hosts = all("userknownhostsfile").chain(all("globalknownhostsfile"));
         Ok(Self {
             name: destination.to_owned(),
@@ -144,18 +143,23 @@ impl Hop {
             user: value("user").to_owned(),
             identity_files: all("identityfile").map(path).collect::<Result<_, _>>()?,
             certificate_files: all("certificatefile").map(path).collect::<Result<_, _>>()?,
-            agent: match value("identityagent") {
-                "none" => None,
-                "" | "SSH_AUTH_SOCK" => variable("SSH_AUTH_SOCK"),
-                name if name.starts_with('$') => variable(&name[1..]),
-                socket => Some(expand_home(Path::new(socket), &home)),
-            },
+            agent: agent_socket(value("identityagent"), &home),
             key_alias: key_alias.map(str::to_owned),
             known_hosts: known_hosts.flat_map(str::split_whitespace).map(PathBuf::from).collect(),
             connect_timeout: Duration::from_secs(value("connecttimeout").parse().unwrap_or(0)),
             proxy_command: proxy("proxycommand")?,
             jumps: proxy("proxyjump")?,
         })
+    }
+}
+
+fn agent_socket(setting: &str, home: &Path) -> Option<PathBuf> {
+    let variable = |name: &str| env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
+    match setting {
+        "none" => None,
+        "" | "SSH_AUTH_SOCK" => variable("SSH_AUTH_SOCK"),
+        name if name.starts_with('$') => variable(&name[1..]),
+        socket => Some(expand_home(Path::new(socket), home)),
     }
 }
 

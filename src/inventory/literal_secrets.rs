@@ -101,9 +101,7 @@ fn collect_entries(table: &DeTable<'_>, path: &[String], entries: &mut BTreeMap<
             match value.get_ref() {
                 DeValue::Table(table) => collect_entries(table, &path, entries),
                 DeValue::Array(items) => pending.extend(items.iter()),
-                _ => {
-                    drop(entries.insert(value.span().start, Entry { span: value.span(), path: path.clone() }))
-                }
+                _ => entries.extend([(value.span().start, Entry { span: value.span(), path: path.clone() })]),
             }
         }
     }

@@ -150,6 +150,21 @@ fn indented(log: &str) -> String {
     log.lines().flat_map(|line| ["    ", line, "\n"]).collect()
 }
 
+fn row(table: &Table) -> Vec<String> {
+    let lock = match table.lock.as_deref() {
+        Some("AccessExclusiveLock") => "AccessExclusiveLock, which blocks reads and writes".to_owned(),
+        lock => lock.map_or_default(|lock| format!("{lock}, which blocks writes")),
+    };
+    let effect = if table.is_dropped {
+        "dropped"
+    } else if table.is_rewritten {
+        "rewritten"
+    } else {
+        "-"
+    };
+    vec![table.name.clone(), format_bytes(table.bytes), effect.to_owned(), lock]
+}
+
 fn describe(results: &Results, tables: &[Table]) -> String {
     let mut text = match &results.migration {
         None => "The application has no migration.\n".to_owned(),
@@ -159,20 +174,6 @@ fn describe(results: &Results, tables: &[Table]) -> String {
         Some(Migration { error: Some(error), log, .. }) => {
             format!("The migration failed: {error}\n{}", indented(log))
         }
-    };
-    let row = |table: &Table| {
-        let lock = match table.lock.as_deref() {
-            Some("AccessExclusiveLock") => "AccessExclusiveLock, which blocks reads and writes".to_owned(),
-            lock => lock.map_or_default(|lock| format!("{lock}, which blocks writes")),
-        };
-        let effect = if table.is_dropped {
-            "dropped"
-        } else if table.is_rewritten {
-            "rewritten"
-        } else {
-            "-"
-        };
-        vec![table.name.clone(), format_bytes(table.bytes), effect.to_owned(), lock]
     };
     if !tables.is_empty() {
         let rows: Vec<_> = tables.iter().map(row).collect();

@@ -59,16 +59,12 @@ pub(crate) fn discover(
                 Failure::new(Reason::Unreachable, "cannot probe all nodes: the inventory was not written");
             return Err(failure.hint(failed_host.why.clone()));
         }
-        for target in
-            targets::build_targets(workspace, &Vec::from_iter(&workspace.hosts), Credentials::None).await?
-        {
-            let mut machines = draft.machines.iter_mut().chain(&mut draft.witness).chain(&mut draft.nas);
-            if let Some(machine) = machines.find(|machine| machine.name == target.name) {
-                let output =
-                    observed.facts.get(&target.name).map_or("", |facts| output_of(facts, NETWORK_PROBE));
-                record_login(machine, &target, output);
-            }
-        }
+        let hosts = Vec::from_iter(&workspace.hosts);
+        record_logins(
+            draft,
+            &targets::build_targets(workspace, &hosts, Credentials::None).await?,
+            &observed.facts,
+        );
         draft.found = find_existing_primary(&observed.facts)?;
         let network = record_network(draft, &observed.facts)?;
         draft.has_other_services =
@@ -87,6 +83,15 @@ pub(crate) fn discover(
         assign_addresses(draft, unused_addresses(&candidates, scan.and_then(|facts| facts.lan)))?;
         Ok(observed.facts)
     })?
+}
+
+fn record_logins(draft: &mut InventoryDraft, targets: &[SshTarget], facts: &BTreeMap<String, Facts>) {
+    for machine in draft.machines.iter_mut().chain(&mut draft.witness).chain(&mut draft.nas) {
+        let target = targets.iter().find(|target| target.name == machine.name);
+        if let Some((target, facts)) = target.zip(facts.get(&machine.name)) {
+            record_login(machine, target, output_of(facts, NETWORK_PROBE));
+        }
+    }
 }
 
 /// Records the port that the firewall must leave open, and the address of a machine that was given by name.

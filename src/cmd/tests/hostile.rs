@@ -116,14 +116,7 @@ fn malicious_service_responses_are_shown_as_plain_text() {
     let json = serde_json::to_string(HOSTILE).unwrap();
     let none = || String::new();
     let patroni = PatroniEndpoint { url: none(), ca: none(), data: none() };
-    let etcd = EtcdEndpoint {
-        client_url: none(),
-        metrics_url: none(),
-        peer_url: none(),
-        data: none(),
-        identity: none(),
-        ca: none(),
-    };
+    let etcd = EtcdEndpoint::default();
     let needs = Needs {
         services: ServiceNeeds {
             patroni: Some(patroni),

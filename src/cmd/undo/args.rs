@@ -10,6 +10,7 @@ use crate::component::pgbackrest::{Target, TargetTime};
 /// restores them while the cluster keeps serving. Triggers do not fire, and that transaction can be undone too.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("action").required(true).args(["xid", "list"])))]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct UndoArgs {
     /// The ID of the transaction, as --list shows it.
     #[arg(value_parser = parse_xid)]

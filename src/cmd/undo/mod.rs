@@ -91,20 +91,7 @@ async fn undo(
     let (database, time) = load_changes(session, primary, xid).await?;
     let skips_conflicts = json!({ "skips_conflicts": args.skip_conflicts });
     if args.sql {
-        while let Some(text) =
-            session.agent(primary).call::<Option<String>>("read_script", skips_conflicts.clone()).await?
-        {
-            ui.json(&json!({ "type": "sql", "text": text }))?;
-            // The rows must stay exact, so the script is not sanitized like other output.
-            if !ui.is_json() {
-                std::io::stdout().write_all(text.as_bytes())?;
-            }
-        }
-        ui.note(&format!(
-            "To apply the script, run `{HACLUSTER} psql {} <FILE`.",
-            crate::base::shell::quote(&database)
-        ));
-        return Ok(Exit::Clean);
+        return print_script(session, primary, &skips_conflicts, &database).await;
     }
     let tables: Vec<TablePlan> = session.run(primary, "find conflicts", ("plan_undo", json!({}))).await?;
     ui.json(&json!({ "type": "undo_plan", "xid": xid, "database": database, "tables": tables }))?;
@@ -133,6 +120,29 @@ async fn undo(
         Ok(applied) => report(session, primary, &applied, conflicts).await,
         Err(failure) => Err(failure),
     })
+}
+
+async fn print_script(
+    session: &mut BranchSession<'_>,
+    primary: usize,
+    fields: &Value,
+    database: &str,
+) -> Result<Exit, Failure> {
+    let ui = session.recovery.ui;
+    while let Some(text) =
+        session.agent(primary).call::<Option<String>>("read_script", fields.clone()).await?
+    {
+        ui.json(&json!({ "type": "sql", "text": text }))?;
+        // The rows must stay exact, so the script is not sanitized like other output.
+        if !ui.is_json() {
+            std::io::stdout().write_all(text.as_bytes())?;
+        }
+    }
+    ui.note(&format!(
+        "To apply the script, run `{HACLUSTER} psql {} <FILE`.",
+        crate::base::shell::quote(database)
+    ));
+    Ok(Exit::Clean)
 }
 
 /// Brings the transaction's rows to the primary. Returns its database and the time of its commit.

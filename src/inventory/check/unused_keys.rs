@@ -67,7 +67,7 @@ pub(crate) fn warnings(inventory: &Inventory) -> Vec<Problem> {
     };
     let mut problems: Vec<_> = unused.map(problem).collect();
     let tables = std::cell::LazyCell::new(|| serde_json::to_value(&inventory.tables).unwrap_or_default());
-    for (path, _) in inventory.spans.iter() {
+    for path in inventory.spans.keys() {
         let key = without_indices(path);
         for (_, is_idle, reason) in DEPENDENT_KEYS.iter().filter(|(keys, ..)| keys.contains(&&*key)) {
             let table = path.rsplit_once('.').map_or(&**path, |(table, _)| table);

@@ -15,11 +15,7 @@ pub(crate) fn register(env: &mut Environment<'static>) {
     env.add_filter("url_parts", url_parts);
     env.add_filter("quantity", |text: &str| parse_quantity(text).ok_or_else(|| invalid(text, "a quantity")));
     env.add_filter("mib", |text: &str| mebibytes(text).ok_or_else(|| invalid(text, "a size")));
-    env.add_filter("prefix_length", |text: &str| {
-        text.split_once('/')
-            .and_then(|(_, bits)| bits.parse::<u8>().ok())
-            .ok_or_else(|| invalid(text, "a network"))
-    });
+    env.add_filter("prefix_length", prefix_length);
     env.add_filter("version_parts", |text: &str| {
         let numbers = text.trim_start_matches('v').split(['.', '+', '-']).map_while(|part| part.parse().ok());
         numbers.collect::<Vec<u64>>()
@@ -72,6 +68,10 @@ fn url_parts(text: &str) -> Value {
     let (scheme, host, port, path) =
         (url.scheme, url.user_and_host(), url.port.unwrap_or_default(), url.target);
     context! { scheme, host, port, path, is_port_valid => port.bytes().all(|byte| byte.is_ascii_digit()) }
+}
+
+fn prefix_length(text: &str) -> Result<u8, Error> {
+    text.split_once('/').and_then(|(_, bits)| bits.parse().ok()).ok_or_else(|| invalid(text, "a network"))
 }
 
 fn invalid(text: &str, expected: &str) -> Error {

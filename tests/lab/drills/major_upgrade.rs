@@ -76,9 +76,7 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit("version = 17", "version = 15")?;
     stage.workdir.edit("[timescaledb]\nhosts = [\"node1\"]\n", "")?;
     stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
-    stage.workdir.edit("[branches]\nenabled = false", "[branches]\nhosts = [\"node2\"]\nsize = \"2GB\"")?;
-    stage.lab.run(seconds(300), &["packages", "xfsprogs"])?;
-    stage.lab.sh("node2", LOOP_DEVICES)?;
+    add_base_copy(stage)?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     wait_for_first_backup(stage)?;
     query_primary(stage, "create table kept as select generate_series(1, 100000) as id")?;
@@ -116,6 +114,12 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     undo_and_branch(stage)?;
     stage.record_measurement("write downtime", gap);
     Ok(format!("{:.0} s, writes were down for {gap:.0} s", upgraded.took.as_secs_f64()))
+}
+
+fn add_base_copy(stage: &Stage) -> Result {
+    stage.workdir.edit("[branches]\nenabled = false", "[branches]\nhosts = [\"node2\"]\nsize = \"2GB\"")?;
+    stage.lab.run(seconds(300), &["packages", "xfsprogs"])?;
+    stage.lab.sh("node2", LOOP_DEVICES).map(drop)
 }
 
 /// The base copy had the old version.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hacluster::inventory::{Catalog, Inventory};
 use hacluster::playbook::expand::{Resource, expand_stores};
 use hacluster::playbook::resource::Kind;
+use hacluster::secrets::secret::Secret;
 use toml::{Table, Value};
 
 use super::factors::{Choice, Factors, table_names};
@@ -85,7 +86,7 @@ fn describe(project: &Project, cluster: &Cluster, resource: &Resource) -> String
     }
     match resource.resolve(&cluster.renderer, Some(&cluster.secrets), &facts, NOW) {
         Ok(Kind::Command(command)) => {
-            format!("{command:?} {:?}", command.stdin.as_ref().map(|text| text.expose()))
+            format!("{command:?} {:?}", command.stdin.as_ref().map(Secret::expose))
         }
         Ok(kind) => format!("{kind:?} {:?}", fields_and_text(&kind).1),
         Err(error) => error.to_string(),
@@ -107,6 +108,50 @@ fn objections(inventory: &Inventory) -> BTreeSet<String> {
         .collect()
 }
 
+/// Returns the number of settings that were tried, and each ignored one with the levels of its inventory.
+fn check(
+    factors: &Factors,
+    renderer: &ClusterRenderer,
+    values: &Table,
+    choice: &Choice,
+    tables: &BTreeSet<&str>,
+) -> (usize, Vec<(String, String)>) {
+    let project = Project::new(factors, choice);
+    let before = renderer.cluster(project.load("cluster.toml").unwrap());
+    let (summarized, variables) = (summary(&before), before.inventory.context());
+    let known = objections(&before.inventory);
+    let is_ignored = |table: &str, path: &str, value: &Value| {
+        let mut changed: Table = project.text.parse().unwrap();
+        set_value(&mut changed, path, value);
+        let Ok(inventory) = project.load_text(&changed.to_string()) else { return false };
+        let is_idle = |message: &String| message.starts_with(&format!("`{table}` has no effect"));
+        let is_new = |message: &String| message.contains(path) || !known.contains(message);
+        if inventory.context() == variables
+            || objections(&inventory).iter().any(is_new)
+            || known.iter().any(is_idle)
+        {
+            return false;
+        }
+        let after = renderer.cluster(inventory);
+        let mut pairs: Vec<_> = before.resources.iter().zip(&after.resources).collect();
+        pairs.sort_by_key(|(one, _)| !one.playbook.starts_with(table));
+        summary(&after) == summarized
+            && pairs
+                .iter()
+                .all(|(old, new)| describe(&project, &before, old) == describe(&project, &after, new))
+    };
+    let keys = tables.iter().flat_map(|table| {
+        let keys = values.get(*table).and_then(Value::as_table).into_iter().flatten();
+        keys.map(move |(key, value)| (*table, format!("{table}.{key}"), value))
+    });
+    let listed =
+        || EXEMPT_KEYS.iter().map(|(key, _)| key).chain(READ_ELSEWHERE.iter().flat_map(|(keys, _)| *keys));
+    let keys: Vec<_> = keys.filter(|(_, path, _)| listed().all(|key| key != path)).collect();
+    let ignored = keys.iter().filter(|(table, path, value)| is_ignored(table, path, value));
+    let ignored = ignored.map(|(_, path, value)| (format!("{path} = {value}"), factors.describe(choice)));
+    (keys.len(), ignored.collect::<Vec<_>>())
+}
+
 #[test]
 fn no_key_is_ignored_alone_or_beside_a_runtime() {
     let (factors, renderer) = (Factors::load(), ClusterRenderer::new());
@@ -116,43 +161,8 @@ fn no_key_is_ignored_alone_or_beside_a_runtime() {
     let values: Table =
         values.replace("\"easts\"", "\"nodes\"").replace("[\"east.", "[\"node.").parse().unwrap();
     let contexts = crate::tier::sample(contexts(&factors), 12);
-    let found = map_in_parallel(&contexts, |(choice, tables)| {
-        let project = Project::new(&factors, choice);
-        let before = renderer.cluster(project.load("cluster.toml").unwrap());
-        let (summarized, variables) = (summary(&before), before.inventory.context());
-        let known = objections(&before.inventory);
-        let is_ignored = |table: &str, path: &str, value: &Value| {
-            let mut changed: Table = project.text.parse().unwrap();
-            set_value(&mut changed, path, value);
-            let Ok(inventory) = project.load_text(&changed.to_string()) else { return false };
-            let is_idle = |message: &String| message.starts_with(&format!("`{table}` has no effect"));
-            let is_new = |message: &String| message.contains(path) || !known.contains(message);
-            if inventory.context() == variables
-                || objections(&inventory).iter().any(is_new)
-                || known.iter().any(is_idle)
-            {
-                return false;
-            }
-            let after = renderer.cluster(inventory);
-            let mut pairs: Vec<_> = before.resources.iter().zip(&after.resources).collect();
-            pairs.sort_by_key(|(one, _)| !one.playbook.starts_with(table));
-            summary(&after) == summarized
-                && pairs
-                    .iter()
-                    .all(|(old, new)| describe(&project, &before, old) == describe(&project, &after, new))
-        };
-        let keys = tables.iter().flat_map(|table| {
-            let keys = values.get(*table).and_then(Value::as_table).into_iter().flatten();
-            keys.map(move |(key, value)| (*table, format!("{table}.{key}"), value))
-        });
-        let listed = || {
-            EXEMPT_KEYS.iter().map(|(key, _)| key).chain(READ_ELSEWHERE.iter().flat_map(|(keys, _)| *keys))
-        };
-        let keys: Vec<_> = keys.filter(|(_, path, _)| listed().all(|key| key != path)).collect();
-        let ignored = keys.iter().filter(|(table, path, value)| is_ignored(table, path, value));
-        let ignored = ignored.map(|(_, path, value)| (format!("{path} = {value}"), factors.describe(choice)));
-        (keys.len(), ignored.collect::<Vec<_>>())
-    });
+    let found =
+        map_in_parallel(&contexts, |(choice, tables)| check(&factors, &renderer, &values, choice, tables));
     let (count, mut ignored) =
         (found.iter().map(|(count, _)| count).sum::<usize>(), BTreeMap::<_, Vec<_>>::new());
     for (setting, levels) in found.into_iter().flat_map(|(_, ignored)| ignored) {

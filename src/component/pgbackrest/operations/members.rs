@@ -13,6 +13,7 @@ use crate::report::error::{Failure, Reason};
 
 /// The state of the PostgreSQL instance on one host.
 #[derive(Debug, Clone, Default, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(crate) struct MemberState {
     #[serde(skip)]
     pub host: String,
