@@ -154,10 +154,12 @@ async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
 /// Quotes what a node has printed before the first section of a probe, and its last error.
 fn quote_output(output: &Output, nonce: &str) -> String {
     let (stdout, stderr) = (output.stdout_text(), output.redacted_error_text());
-    let foreign = redact_text(stdout.split(nonce).next().unwrap_or_default());
+    let start = &stdout[..stdout.floor_char_boundary(4096)];
+    let foreign = redact_text(start.split(nonce).next().unwrap_or_default());
     let lines = foreign.lines().filter(|line| line.contains(char::is_alphanumeric)).take(3);
     let lines = lines.chain(stderr.lines().next_back().filter(|last| !foreign.contains(last)));
-    let quoted: Vec<_> = lines.map(|line| line.chars().take(MAX_STDERR_CHARS).collect::<String>()).collect();
+    let shown = |line: &str| line.chars().filter(|c| !c.is_control()).take(MAX_STDERR_CHARS).collect();
+    let quoted: Vec<String> = lines.map(shown).collect();
     if quoted.is_empty() {
         "it printed nothing".to_owned()
     } else {

@@ -92,7 +92,7 @@ async fn what_is_just_below_the_limit_costs_little_too() {
         "tr '\\0' '\\377' </dev/zero | head -c 8000000; tr '\\0' '\\377' </dev/zero | head -c 8000000 >&2",
     );
     let errors = probe_errors(&daemon).await;
-    assert!(errors.iter().all(|why| why.contains("no identity section") && why.len() < 2000), "{errors:?}");
+    assert!(errors.iter().all(|why| why.contains("did not run the probe") && why.len() < 2000), "{errors:?}");
     assert!(peak_kib() < MAX_PEAK_KIB, "{} KiB", peak_kib());
 }
 
@@ -102,7 +102,7 @@ async fn escape_sequences_and_binary_output_are_not_parsed_as_facts() {
         "printf '\\033]0;owned\\007\\033[2J\\000\\377\\376 begin identity\\n'; exit 3",
     );
     let errors = probe_errors(&daemon).await;
-    assert!(errors.iter().all(|why| why.contains("no identity section")), "{errors:?}");
+    assert!(errors.iter().all(|why| why.contains("did not run the probe")), "{errors:?}");
 }
 
 /// The remote process that holds the lock prints endlessly, either one unterminated line or many

@@ -147,12 +147,14 @@ def declared_sources(cluster, port):
     ssh_from, admin_from = variables["firewall"]["ssh_from"], variables["firewall"]["admin_from"]
     if admin_from is None and "0.0.0.0/0" in ssh_from:
         admin_from = variables["computed"]["subnets"] if variables["firewall"]["lan"] == "subnet" else []
+    # A restriction of PostgreSQL's port also applies to its branches.
+    is_branch = port["name"] == "branches"
     for clients in port["clients"]:
         if role := re.fullmatch(r'Role\("(.*)"\)', clients):
             yield from (node.address for node in cluster.with_role(role[1]))
         elif clients == "Pods":
             yield variables["k3s"]["pod_cidr"]
-        elif not is_restricted(cluster, port):
+        elif not is_restricted(cluster, port | {"number": variables["postgres"]["port"]} if is_branch else port):
             yield from {
                 "Anyone": ["0.0.0.0/0"],
                 "Clients": lan_sources(cluster, variables["postgres"]["allow"]),
