@@ -99,6 +99,7 @@ fn read_only_commands_hold_no_writable_connection() {
                 | "cmd/app/check.rs"
                 | "cmd/app/container.rs"
                 | "cmd/branch.rs"
+                | "cmd/tunnel.rs"
                 | "component/app/image/delivery.rs"
                 | "component/app/image/engine.rs"
                 | "cmd/backup/tasks.rs"

@@ -35,9 +35,12 @@ fn required_arguments(command: &str) -> &'static [&'static str] {
         "k3s-snapshot restore" => &["etcd-snapshot-node1-1797857942"],
         "reinit" | "restart" | "redis promote" => &["node2"],
         "node add" => &["node9", "192.168.15.109"],
-        "app deploy" | "app rollback" | "app restart" | "app logs" | "app releases" | "import cutover"
-        | "import abort" | "secrets get" | "secrets set" | "secrets rotate" => &["shop"],
+        "app deploy" | "app rollback" | "app restart" | "app logs" | "app releases" | "app stop"
+        | "app start" | "import cutover" | "import abort" | "secrets get" | "secrets set"
+        | "secrets rotate" => &["shop"],
         "data restore" | "data accept" => &["redis"],
+        "secrets import" => &[".env"],
+        "patch timer" => &["--window", "Sun 03:00-06:00", "--notify", "true"],
         "undo" => &["748"],
         "branch create" | "branch delete" => &["before"],
         "man" => &["pages"],

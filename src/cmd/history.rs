@@ -1,28 +1,39 @@
-//! The `history` command, which lists earlier runs from this machine. It does not connect to any
-//! host.
+//! The `history` command, which lists this machine's journals together with the runs that the nodes have recorded.
 
 use clap::Args;
+use serde_json::json;
 
-use crate::exec::{Operation, OperationOutcome, PastRun, Provenance, operations};
+use super::runtime::block_on;
+use crate::component::inspection::runs::NodeRun;
+use crate::exec::{Operation, OperationOutcome, PastRun, operations};
 use crate::plan::ledger::flatten;
 use crate::project::options::Globals;
+use crate::project::secrets_access::SecretsAccess;
 use crate::project::state_dir::{inventory_state_dir, recorded_runs};
 use crate::project::user_files;
 use crate::report::error::{Exit, Failure};
 use crate::report::plan::tagged_json;
+use crate::report::sanitize::sanitize_line;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::workspace::flatten::changed_values;
+use crate::workspace::tolerant_load;
 
-/// List this machine's past runs with their changes and failures.
+/// List every operator's past runs.
+///
+/// The changes, failures and commits are known only for the runs of this machine.
 #[derive(Debug, Args)]
-pub(crate) struct HistoryArgs {}
+pub(crate) struct HistoryArgs {
+    /// List only the runs of this machine, without connecting to the nodes.
+    #[arg(long)]
+    local: bool,
+}
 
 /// The number of failed steps or changed settings that are listed by name. The rest are only counted.
 const MAX_LISTED: usize = 2;
 const HEADINGS: [&str; 7] = ["RUN", "DURATION", "CHANGED", "FAILED", "USER", "COMMIT", "COMMAND"];
 
-pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &HistoryArgs) -> Result<Exit, Failure> {
     let inventory = user_files::inventory(globals)?;
     let (state, name) = (inventory_state_dir(&globals.file), &inventory.cluster.name);
     let (past, operations) = (recorded_runs(&globals.file, name)?, operations(&state, name));
@@ -38,16 +49,33 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     for operation in &operations {
         ui.json(&tagged_json("operation", operation))?;
     }
-    if rows.is_empty() {
-        ui.print_success(&format!(
-            "No runs of {} are recorded on this machine.\n",
-            &*inventory.cluster.name
-        ))?;
-        return Ok(Exit::Clean);
+    let remote = if args.local { Ok(Vec::new()) } else { node_runs(ui, globals) };
+    for run in remote.iter().flatten().filter(|run| !run.is_among(&past, &operations)) {
+        ui.json(&tagged_json("node_run", run))?;
+        let (duration, user) = (duration_cell(run.seconds), format!("{}@{}", run.user, run.machine));
+        rows.push([&*run.run, &duration, "-", "-", &user, "-", &run.command].map(sanitize_line).into());
     }
     rows.sort();
-    ui.print(&format_table(&HEADINGS, &rows))?;
-    Ok(Exit::Clean)
+    if rows.is_empty() {
+        ui.print_success(&format!("No runs of {} are recorded.\n", &**name))?;
+    } else {
+        ui.print(&format_table(&HEADINGS, &rows))?;
+    }
+    let Err(failure) = remote else { return Ok(Exit::Clean) };
+    ui.json(&json!({ "type": "unreadable", "message": failure.message }))?;
+    ui.print_error(&format!("warning: only the runs of this machine are listed: {}", failure.message));
+    Ok(Exit::Unreachable)
+}
+
+/// Returns the runs that the reachable nodes know. A run locks all of them, so a missing node is only a warning.
+fn node_runs(ui: &Ui, globals: &Globals) -> Result<Vec<NodeRun>, Failure> {
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
+    let (runs, gaps) = block_on(NodeRun::read_all(&workspace))??;
+    for gap in gaps {
+        ui.json(&tagged_json("unreadable", &gap))?;
+        ui.print_error(&sanitize_line(&format!("warning: cannot read {}: {}", gap.node, gap.message)));
+    }
+    Ok(runs)
 }
 
 /// Returns the inventory keys that differ between two runs, or `None` if an inventory was not recorded.
@@ -63,7 +91,7 @@ fn changed_settings(previous: &PastRun, run: &PastRun) -> Option<Vec<String>> {
 }
 
 fn apply_row(past: &PastRun, settings: &[String]) -> Vec<String> {
-    let [user, commit] = provenance_cells(&past.provenance);
+    let [user, commit] = past.provenance.cells();
     let mut command = past.command.clone();
     if !settings.is_empty() {
         command.push_str(&format!(" ({})", abbreviate_list(settings)));
@@ -82,7 +110,7 @@ fn apply_row(past: &PastRun, settings: &[String]) -> Vec<String> {
 
 fn operation_row(operation: &Operation) -> Vec<String> {
     let Operation { run, command, seconds, .. } = operation;
-    let [user, commit] = provenance_cells(&operation.provenance);
+    let [user, commit] = operation.provenance.cells();
     let failed = match operation.outcome {
         Some(OperationOutcome::Failed) => "yes",
         Some(OperationOutcome::Interrupted) => "interrupted",
@@ -103,13 +131,6 @@ fn duration_cell(seconds: Option<u64>) -> String {
     seconds.map_or_else(|| "unfinished".to_owned(), |seconds| format!("{seconds} s"))
 }
 
-/// Returns the user and the abbreviated commit. Uncommitted changes are marked as in `git describe --dirty`.
-fn provenance_cells(provenance: &Provenance) -> [String; 2] {
-    let suffix = if provenance.has_uncommitted_changes { "-dirty" } else { "" };
-    let commit = provenance.commit.as_ref().map(|commit| format!("{commit:.7}{suffix}"));
-    [provenance.user.clone(), commit].map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
-}
-
 fn abbreviate_list(names: &[String]) -> String {
     let (listed, rest) = names.split_at(names.len().min(MAX_LISTED));
     let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
@@ -122,7 +143,8 @@ mod tests {
 
     #[test]
     fn an_apply_is_listed_with_its_user_commit_and_changed_settings() {
-        let provenance = Provenance {
+        let provenance = crate::exec::Provenance {
+            subject: None,
             user: Some("eve".into()),
             commit: Some("0123456789abcdef".into()),
             has_uncommitted_changes: true,

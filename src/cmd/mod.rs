@@ -49,6 +49,8 @@ mod rollback;
 mod runtime;
 mod ssh;
 mod status;
+mod timer;
+mod tunnel;
 mod undo;
 mod upgrade;
 mod validate;
@@ -178,6 +180,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Exec(args) => exec::run(ui, globals, args),
         Command::Ssh(args) => ssh::run(ui, globals, args),
         Command::Psql(args) => psql::run(ui, globals, args),
+        Command::Tunnel(args) => tunnel::run(ui, globals, args),
         Command::Alerts(args) => alerts::run(ui, globals, args),
         Command::Logs(args) => logs::run(ui, globals, &args.components, &args.options),
         Command::Why(args) => inspect::why::run(ui, globals, args),
@@ -194,7 +197,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Graph(args) => graph::run(ui, globals, args),
         Command::Render(args) => render::run(ui, globals, args),
         Command::Explain(args) => explain::run(ui, globals, args),
-        Command::History(_) => history::run(ui, globals),
+        Command::History(args) => history::run(ui, globals, args),
         Command::Rollback(args) => rollback::run(ui, globals, args.run.as_deref(), args.auto_approve),
         Command::Schema => explain::keys::print_schema(ui, globals),
         Command::Completions { shell } => cli::completions::run(ui, *shell),

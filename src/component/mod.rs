@@ -12,7 +12,7 @@
 pub(crate) mod alertmanager;
 pub(crate) mod app;
 pub(crate) mod branch;
-mod compose;
+pub(crate) mod compose;
 pub(crate) mod consul;
 pub(crate) mod docker;
 pub(crate) mod dr;

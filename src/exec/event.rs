@@ -112,6 +112,13 @@ pub enum Event {
         what: String,
         millis: u64,
     },
+    /// A named part of the work on `subject` has ended, such as the build of an image.
+    Phase {
+        subject: String,
+        phase: &'static str,
+        host: String,
+        millis: u64,
+    },
     RunEnded {
         changed: usize,
         failed: usize,

@@ -30,9 +30,13 @@ pub(super) fn new_run_id() -> String {
 
 /// Returns the description of this process that other runs show when they find a host locked.
 pub(super) fn describe_holder(command: &str, run: &str) -> String {
+    format!("{}, hacluster {command}, run {run}, process {}", own_holder(), std::process::id())
+}
+
+/// Returns the user and the machine, as the description of a lock's holder has them.
+pub(crate) fn own_holder() -> String {
     let user = user_name().unwrap_or_else(|| "someone".to_owned());
-    let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    format!("{user} on {machine}, hacluster {command}, run {run}, process {}", std::process::id())
+    format!("{user} on {}", rustix::system::uname().nodename().to_string_lossy())
 }
 
 /// The lock on all hosts of a run. Dropping it releases the hosts.

@@ -63,6 +63,7 @@ pub use gather::{HostResults, classify_unreachable, connect, probe_all};
 pub use history::{PastRun, check_journal_formats, history, last_applied_inventory};
 pub use journal::{InterruptedRun, replay};
 pub use listen::{Listener, ReceivedLine};
+pub(crate) use lock::own_holder;
 pub use locked_hosts::{DetachedStep, LockedHosts};
 pub use operation::{Operation, OperationOutcome, operations};
 pub use provenance::Provenance;

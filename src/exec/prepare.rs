@@ -71,7 +71,10 @@ impl Apply<'_> {
         let hosts = self.connections.iter().filter(|(host, _)| is_reachable(host));
         let hosts: BTreeMap<String, Arc<Connection>> =
             hosts.map(|(host, link)| (host.clone(), Arc::clone(link))).collect();
-        let lock = lock::acquire(&hosts, &describe_holder("apply", run), &*self.sink).await?;
+        // The first word mutes alerts, so it is the same for every apply.
+        let command =
+            self.command.as_ref().map_or_else(|| "apply".to_owned(), |parent| format!("apply ({parent})"));
+        let lock = lock::acquire(&hosts, &describe_holder(&command, run), &*self.sink).await?;
         self.sink.event(Event::Locked { hosts: lock.fences.keys().cloned().collect() });
         for (host, error) in &lock.unreachable {
             let unreachable = classify_unreachable(error);

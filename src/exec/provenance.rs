@@ -1,6 +1,6 @@
 //! The user and the git commit that the history records for each run.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
@@ -19,6 +19,9 @@ pub struct Provenance {
     pub user: Option<String>,
     /// The commit that was checked out, or `None` if the inventory is not in a git repository.
     pub commit: Option<String>,
+    /// The first line of that commit's message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
     /// Whether the inventory, its base file, or the secrets, playbooks or templates next to it, differed from `commit`.
     pub has_uncommitted_changes: bool,
 }
@@ -27,16 +30,34 @@ impl Provenance {
     /// Describes a run that this process starts with the given inventory file.
     pub fn detect(inventory: &Path) -> Self {
         let inventory = resolve_symlinks(inventory);
-        let git = || git_beside(&inventory);
-        let commit = output_of(git().args(["rev-parse", "--verify", "HEAD"]));
-        let mut status = git();
-        status.args(["status", "--porcelain", "--untracked-files=normal", "--"]);
-        status.args(["secrets.age", "playbooks", "templates"]).args(inventory.file_name());
-        status.args(inventory.with_extension("secrets.age").file_name());
-        status.args(base_file_of(&inventory).as_deref().map(resolve_symlinks));
+        let mut paths = ["secrets.age", "playbooks", "templates"].map(PathBuf::from).to_vec();
+        let own = [inventory.clone(), inventory.with_extension("secrets.age")];
+        paths.extend(own.iter().filter_map(|file| file.file_name()).map(PathBuf::from));
+        paths.extend(base_file_of(&inventory).as_deref().map(resolve_symlinks));
+        Self::of_paths(&parent_dir(&inventory), &paths)
+    }
+
+    /// Describes the checkout that has `directory`. Only changes of `paths`, relative to it, count as uncommitted.
+    pub fn of_paths(directory: &Path, paths: &[PathBuf]) -> Self {
+        let head = output_of(git_in(directory).args(["log", "-1", "--no-show-signature", "--format=%H%n%s"]));
+        let mut lines = head.iter().flat_map(|text| text.lines()).map(str::to_owned);
+        let (commit, subject) = (lines.next(), lines.next());
+        let mut status = git_in(directory);
+        status.args(["status", "--porcelain", "--untracked-files=normal", "--"]).args(paths);
         let has_uncommitted_changes = commit.is_some() && output_of(&mut status).is_some();
-        let user = std::env::var("SUDO_USER").ok().filter(|name| !name.is_empty()).or_else(user_name);
-        Self { user, commit, has_uncommitted_changes }
+        Self { user: Self::operator(), commit, subject, has_uncommitted_changes }
+    }
+
+    /// Returns the login name on this machine, or under sudo that of the invoking user.
+    pub fn operator() -> Option<String> {
+        std::env::var("SUDO_USER").ok().filter(|name| !name.is_empty()).or_else(user_name)
+    }
+
+    /// Returns the user and the abbreviated commit. Uncommitted changes are marked as in `git describe --dirty`.
+    pub fn cells(&self) -> [String; 2] {
+        let suffix = if self.has_uncommitted_changes { "-dirty" } else { "" };
+        let commit = self.commit.as_ref().map(|commit| format!("{commit:.7}{suffix}"));
+        [self.user.clone(), commit].map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
     }
 
     /// Returns the record for the ledgers, or `None` if the inventory is not in a git repository.
@@ -47,7 +68,7 @@ impl Provenance {
     /// Returns whether the checkout of `inventory` certainly lacks `commit`. Without a repository, or in a
     /// shallow clone, that is unknown.
     pub fn is_missing_from_checkout(inventory: &Path, commit: &str) -> bool {
-        let git = || git_beside(&resolve_symlinks(inventory));
+        let git = || git_in(&parent_dir(&resolve_symlinks(inventory)));
         // The commit comes from a host, so it must not reach git as an option or an expression.
         let is_hash = commit.len() >= 40 && commit.bytes().all(|byte| byte.is_ascii_hexdigit());
         let is_complete =
@@ -61,9 +82,9 @@ impl Provenance {
     }
 }
 
-fn git_beside(file: &Path) -> Command {
+fn git_in(directory: &Path) -> Command {
     let mut git = Command::new("git");
-    git.args(["--no-optional-locks", "--literal-pathspecs", "-C"]).arg(parent_dir(file));
+    git.args(["--no-optional-locks", "--literal-pathspecs", "-C"]).arg(directory);
     git
 }
 
@@ -86,7 +107,8 @@ mod tests {
         let git =
             |arguments: &str| output_of(Command::new("git").current_dir(&dir).args(arguments.split(' ')));
         let detect = || {
-            let Provenance { user, commit, has_uncommitted_changes } = Provenance::detect(&file);
+            let Provenance { user, commit, subject, has_uncommitted_changes } = Provenance::detect(&file);
+            assert_eq!(subject.as_deref(), commit.as_ref().map(|_| "first"));
             assert!(user.is_some());
             (commit, has_uncommitted_changes)
         };

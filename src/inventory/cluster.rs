@@ -12,7 +12,7 @@ use super::value::choice::{Period, Scalar, choice};
 use super::value::command::Command;
 use super::value::text::{
     DnsName, HostOrAddress, HostPath, Interface, LocalPath, Name, PackageVersion, Proxy, Recipient,
-    RoleChange, TimeZone, User, Variable, Word,
+    RoleChange, SshPublicKey, TimeZone, User, Variable, Word,
 };
 
 choice! {
@@ -100,6 +100,8 @@ table! {
         host_keys: HostKeys = HostKeys::Strict;
         /// restrict sshd on the nodes to the algorithms in ssh-audit's policy for their operating system
         hardened: bool = false;
+        /// the only public keys that may log in as `user`, each as a line of authorized_keys; by default that file is left unchanged
+        operator_keys: Vec<SshPublicKey>;
         /// use keys from the SSH agent
         agent: bool = true;
         /// timeout for establishing a connection

@@ -17,6 +17,7 @@ use crate::base::span::{Source, line_indices};
 use crate::inventory::product::app::read_app_files;
 use crate::inventory::product::dr::{is_region_file, region_files};
 use crate::inventory::product::postgres::{replication, rotation};
+use crate::inventory::product::processes;
 
 use super::alias::{Upgrade, upgrade_inventory};
 use super::catalog::Catalog;
@@ -235,6 +236,9 @@ fn model(
     let typed = reader.problems.into_iter().filter(visible);
     let skips_rules = reader.misnamed || purpose == Purpose::OtherRegion;
     let mut checked = if skips_rules { Vec::new() } else { RULES(&read) };
+    // A process repeats the problems of the values that it inherits.
+    let mut seen = std::collections::HashSet::new();
+    checked.retain(|one| seen.insert((one.code, one.message.clone(), one.labels.clone(), one.help.clone())));
     // Drop validation errors about values that already have an error.
     checked.retain(|problem| {
         visible(problem) && !problem.labels.iter().any(|(span, _)| invalid_spans.contains(span))
@@ -249,6 +253,7 @@ fn model(
 fn resolve_layout(tables: &mut Tables, spans: &Spans) {
     let hosts = hosts(tables);
     replication::resolve(tables.built_in_mut(), &hosts, spans);
+    processes::place_replicas(tables, &hosts, spans);
     tables.built_in_mut().postgres.user = rotation::users_with_defaults(tables);
 }
 

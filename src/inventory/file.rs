@@ -101,7 +101,7 @@ impl Inventory {
 
     /// Sets the image of the application `name` to the one that is built from its source.
     pub(crate) fn set_built_image(&mut self, name: &str, image: &str) {
-        self.tables.set_derived("app", name, "image", image);
+        self.tables.set_derived("app", name, "image", &image.into());
     }
 
     /// Returns the declared failure domains, the widest kind first.

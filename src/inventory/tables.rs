@@ -22,6 +22,7 @@ use crate::inventory::product::built_image::add_provisional_images;
 use crate::inventory::product::defaults::{
     admit_containers, container_network, implied_components, isolate_applications, resolve,
 };
+use crate::inventory::product::processes;
 use crate::inventory::product::tables::BuiltIn;
 
 /// All tables of an inventory. Dereferences to the built-in tables, as in `tables.postgres.port`.
@@ -109,6 +110,7 @@ impl Tables {
             }
         }
         declared.extend(catalog.hidden.iter().map(|hidden| (hidden.name, hidden.read(None, &known, reader))));
+        processes::inherit(declared.get_mut("app"), &mut reader.spans);
         add_provisional_images(declared.get_mut("app"));
         isolate_applications(declared.get_mut("app"));
         admit_containers(&mut built_in, &declared, &reader.spans);
@@ -198,10 +200,10 @@ impl Tables {
     }
 
     /// Sets a value that is derived from the user's other files, in the table of `component` named `name`.
-    pub(super) fn set_derived(&mut self, component: &str, name: &str, key: &str, value: &str) {
+    pub(super) fn set_derived(&mut self, component: &str, name: &str, key: &str, value: &Json) {
         let tables = self.declared.get_mut(component).and_then(Json::as_array_mut).into_iter().flatten();
         for table in tables.filter(|table| table["name"] == name) {
-            table[key] = value.into();
+            table[key] = value.clone();
         }
     }
 

@@ -10,7 +10,13 @@ const STYLE: &str = concat!(include_str!("markup/page.css"), include_str!("marku
 const TIMELINE: &str = concat!(include_str!("markup/elements.js"), include_str!("markup/timeline.js"));
 
 pub(crate) fn console_page(cluster: &str) -> Result<String, Error> {
-    let script = [TIMELINE, include_str!("markup/panels.js"), include_str!("markup/console.js")].concat();
+    let script = [
+        TIMELINE,
+        include_str!("markup/panels.js"),
+        include_str!("markup/graphs.js"),
+        include_str!("markup/console.js"),
+    ]
+    .concat();
     let body = render_markup(BODY, &json!({ "title": cluster, "script": script, "records": "" }))?;
     render_live_page(cluster, STYLE, &script, &body)
 }

@@ -56,6 +56,9 @@ fn describe_event(event: &Event, verbosity: Verbosity, paint: OutputStyle) -> Op
         Event::Free { what, millis } => {
             format!("{}: available after {}", sanitize_line(what), format_duration(*millis))
         }
+        Event::Phase { subject, phase, host, millis } => {
+            sanitize_line(&format!("{subject}: {phase} on {host} took {}", format_duration(*millis)))
+        }
         Event::Note { text } => sanitize_line(text),
     };
     Some(line)

@@ -56,6 +56,7 @@ pub use missing_privilege::MissingPrivilege;
 pub use offered_key::OfferedKey;
 pub use output::{DataCallback, LineCallback, OUTPUT_LIMIT, Output};
 pub use pin::pin_host_key;
+pub use pipe::{BoxedStream, DuplexStream};
 pub use probe::{ProbeOutput, ProbeScript, Prober, WriteProtection};
 pub use russh::keys::PublicKey;
 pub use sudo_password::SudoPassword;
@@ -134,6 +135,15 @@ impl Connection {
             Self::Local(local) => local.hold(script).await,
             #[cfg(test)]
             Self::Fake(fake) => fake.hold(script).await,
+        }
+    }
+
+    /// Opens a TCP connection from the host to `address`.
+    pub async fn forward(&self, address: std::net::SocketAddr) -> Result<BoxedStream, String> {
+        match self {
+            Self::Ssh(session) => session.forward(address).await,
+            #[cfg(test)]
+            _ => Err("a test double forwards no connections".to_owned()),
         }
     }
 

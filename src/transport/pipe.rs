@@ -3,6 +3,6 @@
 use tokio::io::{AsyncRead, AsyncWrite};
 
 /// A bidirectional byte stream that can carry an SSH connection.
-pub(super) trait DuplexStream: AsyncRead + AsyncWrite + Unpin + Send {}
+pub trait DuplexStream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> DuplexStream for S {}
-pub(super) type BoxedStream = Box<dyn DuplexStream>;
+pub type BoxedStream = Box<dyn DuplexStream>;

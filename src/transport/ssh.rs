@@ -1,6 +1,7 @@
 //! An SSH connection to one host, with a limit on busy channels and one spare channel opened in
 //! advance.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use super::handshake::HostKeyGuard;
 use super::held_process::{HeldProcess, PumpChannels};
 use super::missing_privilege::MissingPrivilege;
 use super::output::{DataCallback, LineCallback, Output, OutputCollector};
+use super::pipe::BoxedStream;
 use super::sudo;
 use super::target::SshTarget;
 
@@ -92,6 +94,18 @@ impl SshSession {
     /// Opens a new connection to the same target over the same route.
     pub(super) async fn reopen(&self) -> Result<Self, TransportError> {
         Self::open(&self.inner.target, &self.inner.dialer).await
+    }
+
+    /// Opens a TCP connection from the host to `address`.
+    pub(super) async fn forward(&self, address: SocketAddr) -> Result<BoxedStream, String> {
+        let (ip, port) = (address.ip().to_string(), address.port().into());
+        match self.inner.handle.channel_open_direct_tcpip(ip, port, "127.0.0.1", 0).await {
+            Ok(channel) => Ok(Box::new(channel.into_stream())),
+            Err(russh::Error::ChannelOpenFailure(ChannelOpenFailure::AdministrativelyProhibited)) => {
+                Err("sshd forbids forwarding; see AllowTcpForwarding, and the options of your key".to_owned())
+            }
+            Err(error) => Err(format!("cannot connect to {address}: {error}")),
+        }
     }
 
     /// Runs `script` as root. The timeout starts once a channel is available.

@@ -38,8 +38,8 @@ run() {
     kube delete job migration --ignore-not-found >/dev/null
     printf '%s\n' "$manifest" | kube apply --server-side --force-conflicts --field-manager=hacluster-migration -f - >/dev/null
     wait_for_job
-    if is_done; then return; fi
     kube logs job/migration --tail 30 --pod-running-timeout 5s >&2 || :
+    if is_done; then return; fi
     reason=$(kube get job migration -o 'jsonpath={.status.conditions[?(@.type=="Failed")].message}')
     echo "the migration of $image failed, so nothing was released: $reason" >&2
     return 1

@@ -79,7 +79,13 @@ class History:
         return list(read_json(self.state / "releases.json") or known)
 
     def add_release(self, earlier: list[Json], image: str, is_ok: bool) -> None:
-        releases = [*earlier, {"time": int(time.time()), "image": image, "ok": is_ok}]
+        """Records a release with the origin that hacluster has sent. An earlier build keeps its commit."""
+        sent = read_json(self.state / "origin.json") or {}
+        origin = sent["origin"] if sent.get("image") == image else {}
+        if not origin.get("commit"):
+            known = [one["origin"] for one in earlier if one["image"] == image and one.get("origin")]
+            origin = (known[-1] if known else {}) | {"user": origin.get("user")}
+        releases = [*earlier, {"time": int(time.time()), "image": image, "ok": is_ok, "origin": origin}]
         write_durably(self.state / "releases.json", json.dumps(releases[-KEPT_RECORDS:]))
 
     def fetched(self) -> set[str]:

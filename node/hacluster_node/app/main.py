@@ -1,12 +1,11 @@
 """Runs and releases an application's Docker container on this node.
 
-An application has two slots, blue and green. Each slot is a systemd unit that runs one container from its own copy
-of the settings. A release starts the unused slot, and stops the other only after the new container is healthy. The
-application's HAProxy sends new connections to the slot that became healthy last, and refuses them if there is none.
+An application has two colours, blue and green, each with its own copy of the settings. A slot is a systemd unit that
+runs one container of a colour. A release starts the slots of the unused colour, and stops the others only after the new
+containers are healthy.
 """
 
 import contextlib
-import csv
 import fcntl
 import json
 import os
@@ -18,8 +17,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from hacluster_node.common import Failure, capture, exit_on, file_lock, read_object, wait_until, write_durably
-from hacluster_node.network import accepts_connections, send_haproxy_command
+from hacluster_node.common import Failure, capture, exit_on, read_object, wait_until, write_durably
+from hacluster_node.network import accepts_connections
 from hacluster_node.systemd import active_states, next_run
 
 from .container import (
@@ -37,12 +36,11 @@ from .container import (
     unmapped_volumes,
 )
 from .images import STATE, History, load_image, pull_image, read_json
-from .peers import announce_release, claim_run, node_with_later_release
+from .pause import Pause
+from .peers import BOOT_SECONDS, ELECTION_SECONDS, announce_release, claim_run, node_with_later_release
+from .proxy import RUNTIME, Proxy, address_of, colour_of
 
-RUNTIME = Path("/run/hacluster-apps")
 DATA_LOCKS = Path("/run/hacluster-data")
-# The loopback address on which each slot publishes its container's port.
-SLOTS = {"blue": "127.0.0.2", "green": "127.0.0.3"}
 # A worker has no health check, so it counts as healthy after it has run for this long.
 WORKER_MIN_SECONDS = 5
 # A container is restarted if it fails this many liveness checks in a row.
@@ -75,6 +73,8 @@ class App:
         self.state = STATE / name
         self.runtime = RUNTIME / name
         self.history = History(name)
+        self.proxy = Proxy(name)
+        self.pause = Pause(name)
         # Exists if this node has missed a release, until it gets the next one.
         self.outdated = self.runtime / "outdated"
 
@@ -82,7 +82,10 @@ class App:
         return read_object(CONFIG / f"{self.name}.json")
 
     def settings(self, slot: str) -> Settings:
-        return read_object(self.state / f"{slot}.json")
+        return read_object(self.state / f"{colour_of(slot)}.json")
+
+    def slots(self, colour: str) -> list[str]:
+        return [colour, *(f"{colour}-{number + 1}" for number in range(1, self.settings(colour).get("containers", 1)))]
 
     def current_slot(self) -> str | None:
         slot: str | None = read_json(self.state / "current.json")
@@ -102,6 +105,7 @@ class App:
         """Fails if the node was down during a release, whose migration may not suit the old code."""
         if (self.runtime / "started").exists():
             return
+        self.pause.catch_up(BOOT_SECONDS)
         settings, released = self.settings(self.released_slot()), (self.state / "current.json").stat().st_mtime
         if node := node_with_later_release(self.name, settings, released):
             write_durably(self.outdated, node)
@@ -129,31 +133,13 @@ class App:
         read_only = [*settings.get("read_only_volumes", []), *mounts]
         return settings | {"volumes": settings["volumes"] | mounts, "read_only_volumes": read_only}
 
-    def query_proxy(self, command: str) -> str:
-        """Sends a command to HAProxy. A stopped proxy calls `route` when it starts, so that is not an error."""
-        with contextlib.suppress(OSError):
-            return send_haproxy_command(f"/run/app-{self.name}.proxy/admin.sock", command, timeout=10)
-        return ""
+    def stop_slots(self, colour: str = "") -> None:
+        capture("systemctl", "stop", self.unit(f"{colour}*"))
 
-    def open_connections(self, slot: str) -> int:
-        rows = csv.DictReader(self.query_proxy("show stat").splitlines())
-        return sum(int(row["scur"]) for row in rows if row["svname"] == slot)
-
-    @contextlib.contextmanager
-    def healthy_slots(self) -> Iterator[list[str]]:
-        """Yields the healthy slots, oldest first, and points the proxy at the last slot that remains."""
-        with file_lock(self.runtime / "lock"):
-            slots = read_json(self.runtime / "healthy.json") or []
-            yield slots
-            write_durably(self.runtime / "healthy.json", json.dumps(slots))
-            commands = [f"enable server app/{slots[-1]}", "enable frontend app"] if slots else ["disable frontend app"]
-            commands += [f"disable server app/{slot}" for slot in SLOTS if slot not in slots[-1:]]
-            self.query_proxy(";".join(commands))
-
-    def withdraw(self, slot: str) -> None:
-        with self.healthy_slots() as slots:
-            if slot in slots:
-                slots.remove(slot)
+    def withdraw(self, slot: str, seconds: int) -> None:
+        """Sends a slot no new connections, and waits for its open ones."""
+        self.proxy.withdraw(slot)
+        wait_until(lambda: not self.proxy.connections().get(slot), seconds)
 
     def wait_for_services(self, settings: Settings) -> None:
         """Waits for the database and Redis, which other nodes may still be installing during a first apply."""
@@ -213,8 +199,7 @@ class App:
         if not slot or not copies:
             yield
             return
-        self.withdraw(slot)
-        wait_until(lambda: self.open_connections(slot) == 0, settings["stop_timeout"])
+        self.withdraw(slot, settings["stop_timeout"])
         capture("docker", "pause", self.container(slot))
         try:
             for source, path in copies.items():
@@ -226,8 +211,7 @@ class App:
         except Failure:
             for path in copies.values():
                 capture("find", str(path), "-mindepth", "1", "-delete")
-            with self.healthy_slots() as slots:
-                slots.append(slot)
+            self.proxy.admit(slot)
             raise
         finally:
             capture("docker", "unpause", self.container(slot))
@@ -282,26 +266,28 @@ class App:
         is_current = self.desired()["image"] == image and self.current() == self.desired()
         return is_current and not self.history.unused() and not self.outdated.exists()
 
-    def start_slot(self, slot: str, outcome: str) -> None:
-        """Starts a slot and waits until it is healthy. The error of a failure has its log, followed by `outcome`."""
-        started = time.time()
-        if capture("systemctl", "start", self.unit(slot)).returncode:
-            capture("systemctl", "stop", self.unit(slot))
-            capture("systemctl", "reset-failed", self.unit(slot))
+    def start_slots(self, colour: str, outcome: str) -> None:
+        """Starts the slots and waits until they are healthy. An error has their log, followed by `outcome`."""
+        started, units = time.time(), list(map(self.unit, self.slots(colour)))
+        if capture("systemctl", "start", *units).returncode:
+            self.stop_slots(colour)
+            capture("systemctl", "reset-failed", *units)
             capture("journalctl", "--sync")
-            selection = ["-n2000", f"--since=@{started:.3f}", f"_SYSTEMD_UNIT={self.unit(slot)}"]
+            selection = ["-n2000", f"--since=@{started:.3f}", *(f"_SYSTEMD_UNIT={unit}" for unit in units)]
             log = summarize_log(capture("journalctl", "-qocat", *selection).stdout)
-            raise Failure(f"{log}{self.settings(slot)['image']} did not become healthy; {outcome}")
+            raise Failure(f"{log}{self.settings(colour)['image']} did not become healthy; {outcome}")
 
-    def start_released_slot(self) -> None:
-        subprocess.run(["systemctl", "start", "--no-block", self.unit(self.released_slot())], check=True)
+    def start_released_slots(self) -> None:
+        if not self.pause.is_stopped():
+            units = map(self.unit, self.slots(self.released_slot()))
+            subprocess.run(["systemctl", "start", "--no-block", *units], check=True)
 
     def replace(self, settings: Settings) -> None:
-        """Starts the unused slot with `settings`, and stops the other."""
+        """Starts the unused colour with `settings`, unless the application is stopped, and stops the other."""
         old = self.current_slot()
         new = "green" if old == "blue" else "blue"
         capture("systemctl", "daemon-reload")
-        capture("systemctl", "stop", self.unit(new))
+        self.stop_slots(new)
         write_durably(self.state / f"{new}.json", json.dumps(settings))
         outcome = f"{self.settings(old)['image']} keeps running" if old else "there is no earlier release"
         # Stopping a container deletes its anonymous volumes, so it keeps running while they are copied.
@@ -309,17 +295,18 @@ class App:
         with self.carry_over_volumes(settings, old):
             self.create_volume_directories(settings)
             if stopped:
-                capture("systemctl", "stop", self.unit(stopped))
+                self.stop_slots(stopped)
                 outcome = f"{self.settings(stopped)['image']} is starting again"
             try:
-                self.start_slot(new, outcome)
+                if not self.pause.is_stopped():
+                    self.start_slots(new, outcome)
             except Failure:
                 if stopped and not self.outdated.exists():
-                    self.start_released_slot()
+                    self.start_released_slots()
                 raise
             write_durably(self.state / "current.json", json.dumps(new))
         if old:
-            capture("systemctl", "stop", self.unit(old))
+            self.stop_slots(old)
 
     def release(self) -> None:
         settings, earlier = self.desired(), self.history.releases()
@@ -329,6 +316,8 @@ class App:
             self.require_data()
             if not self.current():
                 self.wait_for_services(settings)
+                self.pause.catch_up(ELECTION_SECONDS)
+                self.route()
             try:
                 self.replace(settings)
             finally:
@@ -339,7 +328,7 @@ class App:
 
     def forget(self) -> None:
         """Deletes the images and the stored settings of an application that has left this node. Its volumes stay."""
-        capture("systemctl", "stop", *map(self.unit, SLOTS))
+        self.stop_slots()
         others = [History(state.name) for state in STATE.glob("*") if state != self.state]
         needed = [other.needed() for other in others if (CONFIG / f"{other.name}.json").exists()]
         for image in (self.history.fetched() | self.history.needed()).difference(*needed):
@@ -349,6 +338,8 @@ class App:
 
     def is_healthy(self) -> bool:
         settings = self.settings(self.released_slot())
+        if self.pause.is_stopped():
+            return True
         if error := health_error(settings, settings["address"]):
             raise Failure(error)
         return True
@@ -357,17 +348,17 @@ class App:
 
     def start(self) -> None:
         self.require_latest_release()
-        self.start_released_slot()
+        self.route()
+        self.start_released_slots()
 
     def route(self) -> None:
-        with self.healthy_slots():
-            pass
+        self.proxy.admit()
 
     def run_slot(self, slot: str) -> None:
         settings = self.with_files(slot, self.settings(slot))
         # A power failure leaves the stopped container behind.
         capture("docker", "rm", "--force", "--volumes", self.container(slot))
-        publish = [f"--publish={SLOTS[slot]}:{settings['node_port']}:{settings['port']}"]
+        publish = [f"--publish={address_of(slot)}:{settings['node_port']}:{settings['port']}"]
         options = [] if settings["worker"] else publish
         if settings.get("has_login"):
             options.append(f"--network={self.own_network(settings['node_port'])}")
@@ -388,8 +379,8 @@ class App:
         failures, error = 0, None
         while failures < LIVENESS_FAILURES:
             time.sleep(LIVENESS_INTERVAL)
-            is_serving = slot in (read_json(self.runtime / "healthy.json") or [])
-            error = request(settings, SLOTS[slot], settings["liveness"])[0] if is_serving else None
+            is_serving = slot in self.proxy.healthy()
+            error = request(settings, address_of(slot), settings["liveness"])[0] if is_serving else None
             failures = failures + 1 if error else 0
         print(f"restarting the container after {failures} failed liveness checks: {error}", flush=True)
         capture("docker", "kill", self.container(slot))
@@ -399,14 +390,14 @@ class App:
         client = Path("/proc", os.environ.get("MAINPID", "none"))
         running_since = None
         # A released version must start again after a reboot, even while a page behind a redirect fails.
-        check = health_error if slot == self.current_slot() else release_error
+        check = health_error if colour_of(slot) == self.current_slot() else release_error
 
         def is_healthy() -> bool:
             nonlocal error, running_since
             if not client.exists():
                 raise Failure("the container exited before it became healthy")
             if not settings["worker"]:
-                error = check(settings, SLOTS[slot]) or ""
+                error = check(settings, address_of(slot)) or ""
                 return not error
             if not running_since and capture("docker", "top", self.container(slot)).returncode == 0:
                 running_since = time.monotonic()
@@ -415,22 +406,23 @@ class App:
         if not wait_until(is_healthy, settings["start_timeout"]):
             capture("docker", "rm", "--force", "--volumes", self.container(slot))
             raise Failure(f"the container is not healthy after {settings['start_timeout']} s: {error}")
-        with self.healthy_slots() as slots:
-            slots[:] = [other for other in slots if other != slot] + [slot]
+        self.proxy.admit(slot)
 
     def drain(self, slot: str) -> None:
         seconds = self.settings(slot)["stop_timeout"]
-        self.withdraw(slot)
-        wait_until(lambda: self.open_connections(slot) == 0, seconds)
+        self.withdraw(slot, seconds)
         capture("docker", "stop", "-t", str(seconds), self.container(slot))
 
     def remove(self, slot: str) -> None:
-        self.withdraw(slot)
+        self.proxy.withdraw(slot)
         capture("docker", "rm", "--force", "--volumes", self.container(slot))
 
     def run_job(self, name: str) -> None:
         job = read_json(CONFIG / f"{self.name}.job-{name}.json")
         settings = self.settings(self.released_slot())
+        if self.pause.is_stopped():
+            print(f"skipped, because {self.name} is stopped")
+            return
         for node in job["preferred_nodes"]:
             if accepts_connections(node["address"], settings["node_port"]):
                 print(f"skipped, because {node['name']} runs the job")
@@ -446,43 +438,75 @@ class App:
         capture("docker", "rm", "--force", "--volumes", container)
         last_run = self.state / f"job-{name}.ran"
         last_run.touch()
+        record, run = last_run.with_suffix(".json"), {"time": int(time.time()), "result": "unfinished"}
+        write_durably(record, json.dumps(run))
+        status = None
         try:
             with self.writing_data():
                 if status := run_to_completion(container, settings, job["command"], job["timeout"]):
                     raise Failure(f"the job {name} exited with status {status}")
         finally:
             last_run.touch()
+            write_durably(record, json.dumps(run | {"result": "succeeded" if status == 0 else "failed"}))
 
     def job_due(self, name: str) -> None:
-        """Prints the time of the first run after the job's last activity on this node."""
+        """Prints the time of the first run after the job's last activity on this node, or 0 if there is none."""
         job, last_run = CONFIG / f"{self.name}.job-{name}.json", self.state / f"job-{name}.ran"
-        since = max(path.stat().st_mtime for path in (job, last_run) if path.exists())
+        since = max(path.stat().st_mtime for path in (job, last_run, self.pause.path) if path.exists())
         is_running = inspect("container", self.container(f"job-{name}"))
-        print(next_run(read_json(job)["schedule"], time.time() if is_running else since))
+        due = next_run(read_json(job)["schedule"], time.time() if is_running else since)
+        print(0 if self.pause.is_stopped() else due)
 
     # The commands of `hacluster app`, `hacluster exec` and `hacluster status`.
 
+    def running_container(self) -> str:
+        if self.pause.is_stopped():
+            raise Failure(f"{self.name} is stopped; use a new container with `hacluster app run {self.name} COMMAND`")
+        return self.container(self.released_slot())
+
     def exec(self, *command: str) -> None:
-        os.execvp("docker", ["docker", "exec", self.container(self.released_slot()), *command])
+        os.execvp("docker", ["docker", "exec", self.running_container(), *command])
 
     def attach(self, streams: str, *command: str) -> None:
-        os.execvp("docker", ["docker", "exec", streams, self.container(self.released_slot()), *command])
+        os.execvp("docker", ["docker", "exec", streams, self.running_container(), *command])
 
     def run(self, streams: str, *command: str) -> None:
         container, settings = self.container(f"run-{os.getpid()}"), self.settings(self.released_slot())
         self.require_data()
         os.execvp("docker", docker_run(container, self.with_files("run", settings), [streams], list(command)))
 
-    def restart(self) -> None:
+    def startable_settings(self) -> Settings:
         settings = self.settings(self.released_slot())
         if self.outdated.exists():
             raise Failure(f"this node has missed a release of {self.name}; run `hacluster apply`")
         refuse_unmapped_volumes(self.name, settings)
         self.require_data()
-        self.replace(settings)
+        return settings
 
-    def releases(self) -> None:
-        print(json.dumps(self.history.releases()))
+    def restart(self) -> None:
+        if self.pause.is_stopped():
+            raise Failure(f"{self.name} is stopped; run `hacluster app start {self.name}`")
+        self.replace(self.startable_settings())
+
+    def stop(self, operator: str) -> None:
+        """Shows the maintenance page, and ends the containers and the running jobs."""
+        if settings := self.current():
+            refuse_unmapped_volumes(self.name, settings)
+        self.pause.store(True, operator)
+        self.route()
+        self.pause.announce()
+        capture("systemctl", "stop", self.unit("*"), f"app-{self.name}.job-*.service")
+        if jobs := capture("docker", "ps", "--quiet", f"--filter=name=^{self.container('job-')}").stdout.split():
+            capture("docker", "stop", *jobs)
+
+    def resume(self, operator: str) -> None:
+        """The maintenance page stays until every container is healthy."""
+        if self.pause.is_stopped() and (colour := self.current_slot()):
+            self.startable_settings()
+            self.start_slots(colour, f"{self.name} stays stopped")
+        self.pause.store(False, operator)
+        self.route()
+        self.pause.announce()
 
     def report(self) -> None:
         names = sorted(path.stem.partition(".job-")[2] for path in CONFIG.glob(f"{self.name}.job-*.json"))
@@ -491,13 +515,15 @@ class App:
         settings = self.current()
         error, redirect = request(settings, settings["address"], settings["health"]) if settings else ("none", "")
         report = {"image": settings and settings["image"], "is_healthy": not error, "failed_jobs": jobs}
+        report["stopped"] = self.pause.record() if self.pause.is_stopped() else None
+        report["containers"] = len(self.proxy.healthy())
         report["health_redirect"] = redirect.partition("?")[0] or None
         print(json.dumps(report | {"unmapped_volumes": unmapped_volumes(settings) if settings else []}))
 
 
 COMMANDS = ["pull", "is-migrated", "migrate", "is-released", "release", "is-healthy", "start", "route", "run-slot"]
-COMMANDS += ["admit", "drain", "remove", "run-job", "exec", "report", "load", "attach", "run", "restart", "releases"]
-COMMANDS += ["forget", "job-due"]
+COMMANDS += ["admit", "drain", "remove", "run-job", "exec", "report", "load", "attach", "run", "restart"]
+COMMANDS += ["forget", "job-due", "stop", "resume"]
 
 
 def main(arguments: list[str]) -> int | str:

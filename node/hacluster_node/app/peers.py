@@ -57,7 +57,7 @@ def announce_release(name: str, settings: Settings) -> None:
 
 def node_with_later_release(name: str, settings: Settings, released: float) -> str | None:
     """The time matters, because a release is not announced while etcd is unavailable."""
-    latest = exchange(f"{name}/release", None, BOOT_SECONDS)
+    latest = exchange(f"{name}/release", None, 1)
     is_later = latest and latest["time"] > released and latest["fingerprint"] != fingerprint(settings)
     return latest["node"] if is_later else None
 

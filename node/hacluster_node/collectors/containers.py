@@ -1,6 +1,7 @@
-"""Prints the restarts and the memory of Docker containers, and the schedule of jobs."""
+"""Prints the restarts, the memory and the CPU time of Docker containers, and the schedule of jobs."""
 
 import json
+import time
 from collections import Counter
 from pathlib import Path
 from typing import Any
@@ -21,10 +22,13 @@ def units(state: str, *patterns: str) -> list[str]:
 def emit_applications() -> None:
     """systemd restarts an application's container, so Docker does not count its restarts."""
     restarts: Counter[str] = Counter()
-    for slot in units("active,activating,deactivating", "app-*@blue.service", "app-*@green.service"):
+    for slot in units("active,activating,deactivating", "app-*@blue*.service", "app-*@green*.service"):
         restarts[slot.partition("@")[0]] += int(output_of("systemctl", "show", "-P", "NRestarts", slot) or 0)
     for name, count in restarts.items():
         emit("hacluster_container_restarts_total", count, name=name, app=name.removeprefix("app-"))
+    for path in Path("/var/lib/hacluster-apps").glob("*/pause.json"):
+        if json.loads(path.read_bytes())["is_stopped"]:
+            emit("hacluster_app_stopped", 1, app=path.parent.name)
     for path in APPS.glob("*.job-*.json"):
         app, _, job = path.stem.partition(".job-")
         if due := int(output_of("/usr/local/sbin/hacluster-app", "job-due", app, job) or 0):
@@ -46,11 +50,19 @@ def emit_containers() -> None:
         name, settings = container["Name"].lstrip("/"), container["HostConfig"]
         if settings["RestartPolicy"]["Name"] not in ("", "no"):
             emit("hacluster_container_restarts_total", container["RestartCount"], name=name)
-        usage = settings["Memory"] and docker(f"/containers/{container['Id']}/stats?stream=false&one-shot=true")
+        usage = docker(f"/containers/{container['Id']}/stats?stream=false&one-shot=true")
         if usage and (memory := usage["memory_stats"]).get("limit"):
             # Like `docker stats`, this leaves out the cache that the kernel can reclaim.
             cache = memory["stats"].get("total_inactive_file", memory["stats"].get("inactive_file", 0))
-            emit("hacluster_container_memory_percent", 100 * (memory["usage"] - cache) / memory["limit"], name=name)
+            used = memory["usage"] - cache
+            emit("hacluster_container_memory_bytes", used, name=name)
+            if settings["Memory"]:
+                emit("hacluster_container_memory_percent", 100 * used / memory["limit"], name=name)
+            emit(
+                "hacluster_container_cpu_seconds_total", usage["cpu_stats"]["cpu_usage"]["total_usage"] / 1e9, name=name
+            )
+            # The collector runs less often than Prometheus scrapes, so a rate needs the time of the sample.
+            emit("hacluster_container_sample_timestamp_seconds", time.time(), name=name)
 
 
 def emit_projects() -> None:

@@ -7,18 +7,33 @@ use crate::cmd::logs::args::LogOptions;
 /// Deploy, inspect and restart applications.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AppCommand {
-    /// List the applications with their released images and URLs.
+    /// List the applications with their released images, URLs and jobs.
     List,
     Deploy(DeployArgs),
     Rollback(AppRollbackArgs),
     /// Replace an application's containers, one at a time.
     ///
-    /// The new containers have the released image and settings.
+    /// The new containers have the released image and settings. An application restarts with its processes.
     Restart(AppName),
+    /// Stop a process, or a site with its processes and jobs.
+    ///
+    /// A site returns 503, on Docker nodes with a maintenance page. It stays stopped through `apply`, releases and
+    /// reboots, and `app run` still works. On Kubernetes, this sets `stopped` in the inventory and applies it.
+    Stop(PauseArgs),
+    /// Start a stopped application or process.
+    ///
+    /// The maintenance page stays until the containers are healthy.
+    Start(PauseArgs),
     /// Show the output of an application's containers, merged by time.
     Logs {
         #[command(flatten)]
         app: AppName,
+        /// Show the application's requests at the edge or the ingress instead.
+        ///
+        /// Searches the last hour without --since. Successful requests are logged only with `log_requests` in
+        /// [edge] or [ingress].
+        #[arg(long)]
+        requests: bool,
         #[command(flatten)]
         options: LogOptions,
     },
@@ -31,7 +46,7 @@ pub(crate) enum AppCommand {
     /// The container has the released image, environment and volumes, and is removed afterwards. The command
     /// replaces the image's CMD. Not available on Nomad.
     Run(ContainerArgs),
-    /// List an application's releases, oldest first.
+    /// List an application's releases with their commits, oldest first.
     Releases(AppName),
 }
 
@@ -73,6 +88,15 @@ pub(crate) struct AppRollbackArgs {
     #[command(flatten)]
     pub(crate) app: AppName,
     /// Do not ask for confirmation.
+    #[arg(short = 'y', long)]
+    pub(crate) auto_approve: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PauseArgs {
+    #[command(flatten)]
+    pub(crate) app: AppName,
+    /// Do not ask for confirmation of the plan on Kubernetes.
     #[arg(short = 'y', long)]
     pub(crate) auto_approve: bool,
 }

@@ -11,7 +11,7 @@ use crate::cmd::ssh;
 use crate::component::app::operations::{Application, Streams};
 use crate::connection::checkout::{UnlistedPolicy, lock_cluster_with};
 use crate::connection::connect;
-use crate::exec::{DetachedStep, HostResults};
+use crate::exec::{DetachedStep, HostResults, LockedHosts};
 use crate::inventory::declaration::constraints::Runtime;
 use crate::playbook::resource::Script;
 use crate::report::error::{Exit, Failure, Reason};
@@ -55,36 +55,58 @@ pub(super) fn run(ui: &Ui, workspace: &Workspace, args: &ContainerArgs) -> Resul
 }
 
 pub(super) fn restart(ui: &Ui, workspace: &Workspace, name: &str) -> Result<Exit, Failure> {
-    let app = Application::find(workspace, name)?;
+    let apps = Application::with_processes(workspace, name)?;
     block_on(async {
-        let reached = connect::connect_with_progress(ui, workspace, &workspace.host_names()).await?;
-        let (first, _) = first_reachable(&app.nodes, &reached)?;
-        let command = format!("app restart {name}");
-        let (locked, _) =
-            lock_cluster_with(ui, workspace, &reached.ok, &command, UnlistedPolicy::Warn).await?;
-        let mut exit = Exit::Clean;
-        for node in if app.runtime == Runtime::Docker { app.nodes.clone() } else { vec![first] } {
-            if !reached.ok.contains_key(node) {
-                ui.print_error(&format!(
-                    "warning: {node} is unreachable, so its container was not restarted"
-                ));
-                exit = Exit::Unreachable;
-                continue;
+        let (locked, exit) = lock(ui, workspace, &apps, &format!("app restart {name}")).await?;
+        for app in &apps {
+            let (name, is_docker) = (app.name(), app.runtime == Runtime::Docker);
+            let nodes = app.nodes.iter().filter(|node| locked.connections().contains_key(**node));
+            for node in nodes.take(if is_docker { usize::MAX } else { 1 }) {
+                run_step(workspace, &locked, node, "restart", app.restart_script()).await?;
+                ui.json(&serde_json::json!({ "type": "restarted", "app": name, "host": node }))?;
+                let location = if is_docker { node } else { app.runtime.title() };
+                ui.print_success(&format!("Restarted {name} on {location}."))?;
             }
-            let step = DetachedStep {
-                name: "restart",
-                script: Script::new(app.restart_script()),
-                timeout: workspace.inventory.ssh.step_timeout.length(),
-                proxy: None,
-                known_secrets: workspace.secrets.as_deref().map_or_default(Secrets::mask),
-            };
-            locked.run_detached(node, step, &()).await.map_err(|why| Failure::on_host(node, why))?;
-            ui.json(&serde_json::json!({ "type": "restarted", "app": name, "host": node }))?;
-            let location = if app.runtime == Runtime::Docker { node } else { app.runtime.title() };
-            ui.print_success(&format!("Restarted {name} on {location}."))?;
         }
         Ok(exit)
     })?
+}
+
+/// Locks the cluster, and warns about the Docker nodes of `apps` that are unreachable.
+pub(super) async fn lock(
+    ui: &Ui,
+    workspace: &Workspace,
+    apps: &[Application<'_>],
+    command: &str,
+) -> Result<(LockedHosts, Exit), Failure> {
+    let reached = connect::connect_with_progress(ui, workspace, &workspace.host_names()).await?;
+    first_reachable(&apps[0].nodes, &reached)?;
+    let (locked, _) = lock_cluster_with(ui, workspace, &reached.ok, command, UnlistedPolicy::Warn).await?;
+    let mut exit = Exit::Clean;
+    for app in apps.iter().filter(|app| app.runtime == Runtime::Docker) {
+        for node in app.nodes.iter().filter(|node| !reached.ok.contains_key(**node)) {
+            ui.print_error(&format!("warning: {node} is unreachable, so {} is unchanged there", app.name()));
+            exit = Exit::Unreachable;
+        }
+    }
+    Ok((locked, exit))
+}
+
+pub(super) async fn run_step(
+    workspace: &Workspace,
+    locked: &LockedHosts,
+    node: &str,
+    name: &'static str,
+    script: String,
+) -> Result<(), Failure> {
+    let step = DetachedStep {
+        name,
+        script: Script::new(script),
+        timeout: workspace.inventory.ssh.step_timeout.length(),
+        proxy: None,
+        known_secrets: workspace.secrets.as_deref().map_or_default(Secrets::mask),
+    };
+    locked.run_detached(node, step, &()).await.map_err(|why| Failure::on_host(node, why))
 }
 
 fn streams(ui: &Ui) -> Streams {

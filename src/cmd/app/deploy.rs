@@ -117,45 +117,95 @@ async fn current_build_of_tag(ui: &Ui, workspace: &Workspace, name: &str) -> Res
     Ok((!is_current).then(|| format!("{}@{digest}", tagged(image))))
 }
 
-/// Sets or removes `image` for `app` and the applications that share its image, and applies the inventory without the
-/// other applications. The edit is undone if the run does not start.
+/// Sets or removes `image` for `app` and the applications that share its image, and applies them.
 fn release(
     ui: &Ui,
     globals: &Globals,
     workspace: &Workspace,
     app: &Application<'_>,
     version: Version<'_>,
+    options: ApplyArgs,
+) -> Result<Exit, Failure> {
+    let inventory = &workspace.inventory;
+    let mut apps = built_in_apps(inventory);
+    apps.retain(|other| other.text("image") == app.table.text("image"));
+    let edits = |other: &DeclaredTable<'_>, text: &str| {
+        let migrated = version.image.filter(|_| version.is_migrated && !other.texts("migrate").is_empty());
+        let migration = key_edit(inventory, other, text, "migrated_image", migrated.map(Into::into));
+        Ok(image_edit(inventory, other, text, version.image)?.into_iter().chain(migration).collect())
+    };
+    let change = format!("names {}", version.image.unwrap_or("the current source"));
+    edit_and_apply(ui, globals, workspace, &apps, (&change, &edits), options)
+}
+
+/// Sets or removes `stopped` for an application on Kubernetes and its processes, and applies them.
+pub(super) fn set_stopped(
+    ui: &Ui,
+    globals: &Globals,
+    workspace: &Workspace,
+    apps: &[Application<'_>],
+    is_stopped: bool,
+    options: ApplyArgs,
+) -> Result<Exit, Failure> {
+    let (inventory, first) = (&workspace.inventory, &apps[0].table);
+    let main = Application::find(workspace, first.text("part_of")).ok();
+    if let Some(main) = main.filter(|main| main.table.values["stopped"] == true) {
+        return Err(Failure::new(
+            Reason::Usage,
+            format!("{} is stopped with all its processes", main.name()),
+        )
+        .hint(format!("run `{HACLUSTER} app start {}`", main.name())));
+    }
+    let edits = |app: &DeclaredTable<'_>, text: &str| {
+        let is_inheriting = is_stopped && app.text("name") != first.text("name");
+        let edit = key_edit(inventory, app, text, "stopped", is_stopped.then(|| true.into()));
+        if !is_inheriting && edit.is_none() && app.values["stopped"] != is_stopped {
+            let message =
+                format!("cannot edit the table of {} in {}", app.text("name"), inventory.source().name);
+            return Err(Failure::new(Reason::Usage, message)
+                .hint(format!("set stopped = {is_stopped} in that table, and run `{HACLUSTER} apply`")));
+        }
+        Ok(edit.into_iter().filter(|_| !is_inheriting).collect())
+    };
+    let apps: Vec<_> = apps.iter().map(|app| app.table.clone()).collect();
+    let change = if is_stopped { "has stopped = true" } else { "has no `stopped`" };
+    edit_and_apply(ui, globals, workspace, &apps, (change, &edits), options)
+}
+
+type Editor<'a> = &'a dyn Fn(&DeclaredTable<'_>, &str) -> Result<Vec<Edit>, Failure>;
+
+/// Edits the tables of `apps`, and applies the inventory without the other applications. `change` describes the edit,
+/// which is undone if the run does not start.
+fn edit_and_apply(
+    ui: &Ui,
+    globals: &Globals,
+    workspace: &Workspace,
+    apps: &[DeclaredTable<'_>],
+    (change, editor): (&str, Editor<'_>),
     mut options: ApplyArgs,
 ) -> Result<Exit, Failure> {
-    let (file, inventory) = (&globals.file, &workspace.inventory);
+    let file = &globals.file;
     let file_error =
         |error| Failure::new(Reason::Internal, format!("cannot edit {}: {error}", file.display()));
     // The inventory's own text has its comments redacted, but the same offsets.
     let original = plain_file::read_text(file, MAX_FILE_BYTES).map_err(file_error)?;
-    let mut apps = built_in_apps(inventory);
-    apps.retain(|other| other.text("image") == app.table.text("image"));
     let (mut text, mut edits) = (original.clone(), Vec::new());
-    for other in &apps {
-        edits.extend(image_edit(inventory, other, &original, version.image)?);
-        edits.extend(migration_edit(
-            inventory,
-            other,
-            &original,
-            version.image.filter(|_| version.is_migrated),
-        ));
+    for app in apps {
+        edits.extend(editor(app, &original)?);
     }
-    edits.sort_by_key(|(span, _)| (span.start, span.end));
+    edits.sort_by_key(|(span, replacement)| (span.start, span.end, replacement.clone()));
+    // A process has the same lines as its application.
+    edits.dedup();
     for (span, replacement) in edits.into_iter().rev() {
         text.replace_range(span, &replacement);
     }
-    options.select.exclude = other_scopes(workspace, &apps);
+    options.select.exclude = other_scopes(workspace, apps);
     if text == original {
         return apply::run(ui, globals, &options);
     }
-    node::write_inventory(inventory, file, &text, "with this version")?;
+    node::write_inventory(&workspace.inventory, file, &text, "with this version")?;
     let names = apps.iter().map(|app| app.text("name")).collect::<Vec<_>>().join(", ");
-    let version = version.image.unwrap_or("the current source");
-    ui.print(&format!("{} now names {version} for {names}.\n", file.display()))?;
+    ui.print(&format!("{} now {change} for {names}.\n", file.display()))?;
     apply::run(ui, globals, &options).or_else(|failure| {
         replace_file(file, &original).map_err(file_error)?;
         Err(failure.hint(format!("{} has its previous version again", file.display())))
@@ -173,35 +223,34 @@ fn other_scopes(workspace: &Workspace, apps: &[DeclaredTable<'_>]) -> Vec<String
     scopes.into_iter().map(|scope| format!("scope:{scope}")).collect()
 }
 
-/// Returns the replacement in `text` that sets or removes `migrated_image` of an application with a migration.
-fn migration_edit(
+/// Returns the replacement in `text` that sets or removes `key` of an application.
+fn key_edit(
     inventory: &Inventory,
     app: &DeclaredTable<'_>,
     text: &str,
-    image: Option<&str>,
+    key: &str,
+    value: Option<toml_edit::Value>,
 ) -> Option<Edit> {
-    const KEY: &str = "migrated_image";
     let written = |key: &str| {
         let location = inventory.written(&app.path_of(key))?.resolved();
         Arc::ptr_eq(&location.source, inventory.source()).then_some(location.span)
     };
-    let image = image.filter(|_| !app.texts("migrate").is_empty()).map(toml_edit::Value::from);
     let has_own_line = |value: &Range<usize>| {
         let line = line_of(text, value.start);
         let rest = text[value.end..line.end.max(value.end)].trim();
         text[line.start..value.start].matches('=').count() == 1 && (rest.is_empty() || rest.starts_with('#'))
     };
-    match (written(KEY), image) {
-        (Some(span), Some(image)) => Some((span, image.to_string())),
+    match (written(key), value) {
+        (Some(span), Some(value)) => Some((span, value.to_string())),
         (Some(span), None) => has_own_line(&span).then(|| (line_of(text, span.start), String::new())),
-        (None, image) => {
-            let (image, sibling) = (image?, written("image").or_else(|| written("build"))?);
+        (None, value) => {
+            let (value, sibling) = (value?, ["part_of", "image", "build"].into_iter().find_map(written)?);
             let (start, newline) =
                 (line_of(text, sibling.start).start, if text.contains("\r\n") { "\r\n" } else { "\n" });
             Some(if has_own_line(&sibling) {
-                (start..start, format!("{KEY} = {image}{newline}"))
+                (start..start, format!("{key} = {value}{newline}"))
             } else {
-                (sibling.end..sibling.end, format!(", {KEY} = {image}"))
+                (sibling.end..sibling.end, format!(", {key} = {value}"))
             })
         }
     }

@@ -1,20 +1,20 @@
 //! `app`: the daily work on applications.
 //!
-//! `deploy` changes the version in the inventory and applies it, `check` tries it on a branch, `history` reads the releases, and `container`
-//! runs commands in containers and restarts them.
+//! `deploy` changes the version in the inventory and applies it, `check` tries it on a branch, `history` and `jobs` read the
+//! releases and job runs, `pause` stops and starts containers, and `container` runs commands in them and restarts them.
 
 pub(crate) mod args;
 mod check;
 mod container;
 mod deploy;
 mod history;
+mod jobs;
+mod logs;
+mod pause;
 
-use super::logs;
-use crate::component::app::operations::Application;
-use crate::inventory::declaration::constraints::Runtime;
 use crate::project::options::Globals;
 use crate::project::secrets_access::SecretsAccess;
-use crate::report::error::{Exit, Failure, Reason};
+use crate::report::error::{Exit, Failure};
 use crate::report::ui::Ui;
 use crate::workspace::tolerant_load;
 use args::AppCommand;
@@ -29,15 +29,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &AppCommand) -> Result<Ex
         AppCommand::Restart(app) => container::restart(ui, &load(SecretsAccess::IfReadable)?, &app.name),
         AppCommand::Exec(args) => container::exec(ui, &load(SecretsAccess::Skip)?, args),
         AppCommand::Run(args) => container::run(ui, &load(SecretsAccess::Skip)?, args),
-        AppCommand::Logs { app, options } => {
-            let workspace = load(SecretsAccess::Skip)?;
-            let component = format!("app-{}", app.name);
-            if Application::find(&workspace, &app.name)?.runtime == Runtime::Nomad {
-                let node = workspace.names_with_role("nomad").first().copied().unwrap_or_default();
-                return Err(Failure::new(Reason::Usage, "Nomad keeps the output of its containers itself")
-                    .hint(format!("run `nomad alloc logs -job {component}` as root on {node}")));
-            }
-            logs::run(ui, globals, &[component], options)
+        AppCommand::Stop(args) => pause::run(ui, globals, args, true),
+        AppCommand::Start(args) => pause::run(ui, globals, args, false),
+        AppCommand::Logs { app, requests, options } => {
+            logs::run(ui, globals, &load(SecretsAccess::Skip)?, &app.name, *requests, options)
         }
     }
 }

@@ -15,6 +15,7 @@ use crate::base::printed_command::HACLUSTER;
 use crate::cmd::apply::args::ApplyArgs;
 use crate::cmd::runtime::block_on;
 use crate::component::app::image::delivery::ImageDelivery;
+use crate::component::app::progress::ReleaseProgress;
 use crate::connection::{connect, source_location};
 use crate::exec::{Apply, EventSink, HostResults, Provenance, RunSummary};
 use crate::pipeline::describe::PlanReportBuilder;
@@ -198,7 +199,9 @@ fn progress_sink(
     snapshot: &PlanSnapshot,
     reporter: Arc<Reporter>,
 ) -> Arc<dyn EventSink> {
-    if ui.is_verbose() || ui.is_json() {
+    let is_brief = !ui.is_verbose() && !ui.is_json();
+    let reporter = Arc::new(ReleaseProgress::new(reporter, resources, is_brief));
+    if !is_brief {
         return reporter;
     }
     let components = resources.iter().map(|resource| (resource.id.clone(), resource.playbook.clone()));

@@ -29,6 +29,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
         "Operate PostgreSQL",
         &[
             "psql",
+            "tunnel",
             "switchover",
             "failover",
             "dr",

@@ -60,6 +60,7 @@ use crate::cmd::rollback::RollbackArgs;
 use crate::cmd::secrets::args::SecretsCommand;
 use crate::cmd::ssh::SshArgs;
 use crate::cmd::status::args::StatusArgs;
+use crate::cmd::tunnel::TunnelArgs;
 use crate::cmd::undo::args::UndoArgs;
 use crate::cmd::upgrade::UpgradeArgs;
 use crate::cmd::validate::ValidateArgs;
@@ -139,6 +140,7 @@ pub(crate) enum Command {
     Exec(ExecArgs),
     Ssh(SshArgs),
     Psql(PsqlArgs),
+    Tunnel(TunnelArgs),
     Logs(LogsArgs),
     Alerts(AlertsArgs),
     Why(WhyArgs),

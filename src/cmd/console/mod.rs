@@ -17,10 +17,12 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cmd::runtime::block_on;
+use crate::component::inspection::probe::Probe;
 use crate::project::options::Globals;
 use crate::project::secrets_access::SecretsAccess;
 use crate::report::console_page::console_page;
 use crate::report::error::{Exit, Failure, Reason};
+use crate::report::time::unix_now;
 use crate::report::ui::Ui;
 use crate::workspace::tolerant_load;
 use board::Board;
@@ -35,10 +37,19 @@ pub(crate) struct ConsoleArgs {
     /// Listen on this port [default: a free port].
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
+    /// Print the graphs of the last SECONDS as JSON. The console runs this itself.
+    #[arg(long, value_name = "SECONDS", hide = true)]
+    graphs: Option<u32>,
 }
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ConsoleArgs) -> Result<Exit, Failure> {
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
+    if let Some(seconds) = args.graphs {
+        let probe = Probe { program: "graphs", since: unix_now() - f64::from(seconds), instance: None };
+        let (node, graphs) = block_on(probe.run_on_any(&workspace, "monitoring"))??;
+        ui.json(&json!({ "type": "graphs", "node": node, "seconds": seconds, "data": graphs }))?;
+        return Ok(Exit::Clean);
+    }
     let token = HEXLOWER.encode(&rand::random::<[u8; 16]>());
     let server = Arc::new(Server { token, page: console_page(workspace.name())?, board: Board::default() });
     block_on(async {
@@ -53,6 +64,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ConsoleArgs) -> Result<Exit
         ui.json(&json!({ "type": "console", "url": url }))?;
         ui.print(&format!("{url}\n"))?;
         ui.note("Open this URL in a browser. Press Ctrl-C to stop.");
+        // The first results are ready when the browser opens.
+        server.board.read();
         tokio::select! {
             () = Arc::clone(&server).serve(listener) => {}
             () = sources::refresh_all(&workspace, globals, &server.board) => {}

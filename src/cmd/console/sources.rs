@@ -19,9 +19,10 @@ use crate::project::cluster::Cluster;
 use crate::project::options::Globals;
 
 const CHILD_VARIABLE: &str = "_HACLUSTER_CONSOLE";
+const RECENT_GRAPHS: &str = "console --graphs=3600";
 const STATUS_INTERVAL: u32 = 3;
 const TIMEOUT: Duration = Duration::from_mins(5);
-/// The number of commands besides `status` that load the nodes at a time.
+/// The number of commands besides `status` and the recent graphs that load the nodes at a time.
 const PARALLELISM: usize = 2;
 
 /// Gives up the terminal if the console started this process, so that no refresh prompts for a passphrase.
@@ -34,9 +35,14 @@ pub(crate) fn detach_if_child() {
 /// Returns the commands that apply to the inventory, each with the seconds between two runs.
 fn commands(cluster: &Cluster) -> Vec<(String, u32)> {
     let (apps, has_role) = (Application::all(cluster), |role| !cluster.names_with_role(role).is_empty());
+    let is_monitored = cluster.inventory.is_monitored();
     let commands = [
+        (RECENT_GRAPHS, 15, is_monitored),
         ("why", 20, true),
-        ("alerts", 20, cluster.inventory.is_monitored()),
+        ("alerts", 20, is_monitored),
+        ("console --graphs=86400", 300, is_monitored),
+        ("console --graphs=604800", 900, is_monitored),
+        ("why --since=7d", 900, is_monitored),
         ("explain data", 600, true),
         ("backup list", 300, has_role("backup")),
         ("forecast", 60, true),
@@ -57,7 +63,7 @@ pub(super) async fn refresh_all(cluster: &Cluster, globals: &Globals, board: &Bo
         board.announce(&name, interval);
         loop {
             wait_for_browser(board).await;
-            let turn = turns.acquire().await;
+            let turn = if name == RECENT_GRAPHS { None } else { Some(turns.acquire().await) };
             let result = run_once(globals, &name).await.map_err(|error| error.to_string());
             let pause = if result.is_ok() { interval } else { interval.min(30) };
             board.publish(&name, result);

@@ -3,7 +3,6 @@
 //!
 //! The check is read-only. It works without the secrets and never generates any.
 
-pub(crate) mod crontab;
 pub(crate) mod guards;
 pub(crate) mod known;
 pub(crate) mod messages;

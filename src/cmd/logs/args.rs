@@ -24,7 +24,7 @@ pub(crate) struct LogsArgs {
     pub(crate) options: LogOptions,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct LogOptions {
     /// Show only these nodes: a name, a pattern, or @ROLE.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
@@ -43,16 +43,19 @@ pub(crate) struct LogOptions {
     pub(crate) follow: bool,
     /// Show only entries of this priority or a higher one; searches the last hour without --since.
     #[arg(long, value_name = "LEVEL")]
-    priority: Option<Priority>,
+    pub(crate) priority: Option<Priority>,
     /// Show only entries that contain one of these texts, in any case; searches the last hour without --since.
     #[arg(long, value_name = "TEXT")]
-    grep: Vec<String>,
+    pub(crate) grep: Vec<String>,
     /// Shorten tracebacks and repeated messages [default: on a terminal, without --json].
     #[arg(long, conflicts_with = "no_fold")]
-    fold: bool,
+    pub(crate) fold: bool,
     /// Show tracebacks and repeated messages in full.
     #[arg(long)]
-    no_fold: bool,
+    pub(crate) no_fold: bool,
+    /// Texts of which an entry must contain one, besides those of `grep`.
+    #[arg(skip)]
+    pub(crate) markers: Vec<String>,
 }
 
 impl LogOptions {
@@ -61,6 +64,7 @@ impl LogOptions {
         Rules {
             priority: self.priority,
             texts: self.grep.iter().map(|text| text.to_lowercase()).collect(),
+            markers: self.markers.clone(),
             folds_tracebacks: should_fold,
             // A live log would seem to have stopped while a message repeats.
             folds_repeats: should_fold && !self.follow,

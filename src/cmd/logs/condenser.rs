@@ -18,19 +18,21 @@ pub(super) struct Rules {
     pub priority: Option<Priority>,
     /// Lowercase texts, of which a message must contain one.
     pub texts: Vec<String>,
+    /// A second such list.
+    pub markers: Vec<String>,
     pub folds_tracebacks: bool,
     pub folds_repeats: bool,
 }
 
 impl Rules {
     pub(super) fn has_filter(&self) -> bool {
-        self.priority.is_some() || !self.texts.is_empty()
+        self.priority.is_some() || !self.texts.is_empty() || !self.markers.is_empty()
     }
 
     fn admits(&self, entry: &LogEntry) -> bool {
         let has_text = |text: &String| entry.message.to_lowercase().contains(text);
         self.priority.is_none_or(|lowest| Priority::of(entry) >= lowest)
-            && (self.texts.is_empty() || self.texts.iter().any(has_text))
+            && [&self.texts, &self.markers].iter().all(|texts| texts.is_empty() || texts.iter().any(has_text))
     }
 }
 

@@ -38,6 +38,8 @@ use condenser::Condenser;
 use entry::LogEntry;
 use journal_reader::{JournalFilter, JournalReader};
 
+/// The component name that selects the output of the Kubernetes ingress.
+pub(super) const INGRESS_PODS: &str = "ingress";
 const DEFAULT_LINES: usize = 100;
 /// The period that a filter searches without `--since`.
 const SEARCH_PERIOD: Duration = Duration::from_hours(1);

@@ -30,11 +30,12 @@ pub(super) fn log_sources<'a>(
     Ok(sources)
 }
 
-/// Returns the component names that select applications on Kubernetes, each with a namespace.
+/// Returns the component names that select pods, each with a namespace.
 fn pod_components(inventory: &Inventory) -> Vec<(String, &str)> {
     let has_pods = inventory.k3s.enabled.on() && inventory.has_built_in("app");
     let names = inventory.enabled_tables("app").into_iter().filter(|_| has_pods).map(|app| app.text("name"));
-    names.flat_map(|name| [("app".to_owned(), name), (format!("app-{name}"), name)]).collect()
+    let ingress = inventory.ingress.enabled.on().then(|| (super::INGRESS_PODS.to_owned(), "ingress"));
+    names.flat_map(|name| [("app".to_owned(), name), (format!("app-{name}"), name)]).chain(ingress).collect()
 }
 
 /// Returns the units of `components` on each host that has any. An empty set means the whole journal.

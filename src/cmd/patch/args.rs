@@ -1,7 +1,9 @@
 //! The arguments and help text of `patch`.
 
-use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, Subcommand};
 
+use super::window::Window;
 use crate::base::duration::SECONDS;
 
 /// Install package updates and reboot, one node at a time.
@@ -10,6 +12,7 @@ use crate::base::duration::SECONDS;
 /// The next node starts only when the cluster is healthy again. If the command is interrupted, run it
 /// again.
 #[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
 #[expect(clippy::struct_excessive_bools, reason = "each field is a flag")]
 pub(crate) struct PatchArgs {
     /// Only list the updates, and exit with 2 if a node needs patching.
@@ -35,4 +38,41 @@ pub(crate) struct PatchArgs {
     /// Do not ask for confirmation.
     #[arg(short = 'y', long, conflicts_with = "check")]
     pub(crate) auto_approve: bool,
+    /// Run unattended in this weekly window, such as "Sun 03:00-06:00".
+    ///
+    /// Requires a cluster without problems, a restore test in the last 14 days, and no failed earlier run. No node
+    /// starts outside the window, which is in this machine's time zone.
+    #[arg(long, value_name = "WINDOW", requires = "auto_approve")]
+    pub(crate) window: Option<Window>,
+    /// Run this shell command if the run is refused or fails.
+    ///
+    /// The command gets the error on standard input: `mail -s patch me@example.org`.
+    #[arg(long, value_name = "COMMAND", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) notify: Option<String>,
+    #[command(subcommand)]
+    pub(crate) command: Option<PatchCommand>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum PatchCommand {
+    Timer(PatchTimerArgs),
+}
+
+/// Schedule `patch` on this machine, in a weekly window.
+///
+/// As root, this installs a systemd timer. Otherwise it prints a line for your crontab. It sends a test message, and
+/// exits with 1 if that fails.
+#[derive(Debug, Args)]
+pub(crate) struct PatchTimerArgs {
+    /// The day and the hours, in this machine's time zone.
+    #[arg(long, value_name = "WINDOW", default_value = "Sun 03:00-06:00")]
+    pub(crate) window: Window,
+    /// Run this shell command if a run is refused or fails.
+    ///
+    /// The command gets the error on standard input: `mail -s patch me@example.org`.
+    #[arg(long, value_name = "COMMAND", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) notify: String,
+    /// Do not send a test message.
+    #[arg(long)]
+    pub(crate) skip_test: bool,
 }

@@ -9,6 +9,8 @@
 mod node_plan;
 mod node_state;
 mod rollout;
+mod unattended;
+mod window;
 pub(crate) mod args;
 
 use std::time::Duration;
@@ -18,7 +20,7 @@ use serde_json::json;
 
 use super::consent;
 use crate::base::printed_command::HACLUSTER;
-use crate::cmd::patch::args::PatchArgs;
+use crate::cmd::patch::args::{PatchArgs, PatchCommand};
 use crate::cmd::runtime::block_on;
 use crate::connection::checkout::{self, UnlistedPolicy};
 use crate::connection::connect::{self, HostConnections};
@@ -42,6 +44,15 @@ use rollout::Rollout;
 const INSPECT_TIMEOUT: Duration = Duration::from_mins(15);
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PatchArgs) -> Result<Exit, Failure> {
+    match (&args.command, &args.notify) {
+        (Some(PatchCommand::Timer(args)), _) => unattended::install_timer(ui, globals, args),
+        (None, Some(command)) => unattended::notify(globals, command, load_and_patch(ui, globals, args)),
+        (None, None) => load_and_patch(ui, globals, args),
+    }
+}
+
+fn load_and_patch(ui: &Ui, globals: &Globals, args: &PatchArgs) -> Result<Exit, Failure> {
+    unattended::check_window(args.window)?;
     let secrets = if args.check { SecretsAccess::Skip } else { SecretsAccess::IfReadable };
     let workspace = Workspace::load(globals, secrets)?;
     let selection =
@@ -63,16 +74,14 @@ async fn patch(
     checkout::check(ui, workspace, &reached.ok, policy).await?;
     ui.note("Checking for updates...");
     let mut plans = plan_nodes(workspace, &health, &reached.ok, selection, args.reboot).await?;
-    for plan in &plans {
-        ui.json(&plan.json())?;
-        if plan.state.needs_work() || !ui.is_quiet() {
-            ui.print(&plan.text())?;
-        }
-    }
+    print_plans(ui, &plans)?;
     plans.retain(|plan| plan.state.needs_work());
     if args.check || plans.is_empty() {
         let exit = if plans.is_empty() { Exit::Clean } else { Exit::Differs };
         return Ok(exit.max(reachability_exit(&health.observed)));
+    }
+    if args.window.is_some() {
+        unattended::check_cluster(&workspace.inventory, &health.status, &plans)?;
     }
     check_safety(&health, &plans, args.allow_downtime)?;
     for plan in &plans {
@@ -89,7 +98,17 @@ async fn patch(
     let entry = HistoryEntry::start(ui, workspace, format!("patch ({names})"));
     let timeout = Duration::from_secs(args.timeout.into());
     let outage = Outage { ui, workspace, hosts, unreachable: reached.failed, kind, timeout };
-    entry.finish_with_exit(Rollout { outage }.run(&plans).await)
+    entry.finish_with_exit(Rollout { outage, window: args.window }.run(&plans).await)
+}
+
+fn print_plans(ui: &Ui, plans: &[NodePlan<'_>]) -> Result<(), Failure> {
+    for plan in plans {
+        ui.json(&plan.json())?;
+        if plan.state.needs_work() || !ui.is_quiet() {
+            ui.print(&plan.text())?;
+        }
+    }
+    Ok(())
 }
 
 /// Fails if another run is active. Unless the command only checks for updates, it also requires every node

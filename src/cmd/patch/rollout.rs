@@ -7,6 +7,8 @@ use futures_util::future::try_join_all;
 
 use super::node_plan::NodePlan;
 use super::node_state::{install_script, node_script};
+use super::unattended::check_window;
+use super::window::Window;
 use crate::base::printed_command::{HACLUSTER, static_message};
 use crate::exec::{listen_for_stop_signals, wait_for_signals};
 use crate::inventory::Host;
@@ -24,6 +26,7 @@ fn resume_hint() -> &'static str {
 
 pub(super) struct Rollout<'a> {
     pub outage: Outage<'a>,
+    pub window: Option<Window>,
 }
 
 impl Rollout<'_> {
@@ -37,6 +40,8 @@ impl Rollout<'_> {
                 ui.print_error(&format!("interrupted before {name}: {}", resume_hint()));
                 return Ok(Exit::Interrupted);
             }
+            check_window(self.window)
+                .map_err(|failure| failure.hint(format!("the run stopped before {name}")))?;
             let mut work = pin!(self.patch_node(plan));
             let result = loop {
                 tokio::select! {

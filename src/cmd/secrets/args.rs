@@ -1,6 +1,8 @@
 //! The arguments and help text of `secrets`.
 
-use clap::Subcommand;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
 
 /// Manage the cluster's passwords and keys.
 #[derive(Debug, Subcommand)]
@@ -29,6 +31,7 @@ pub(crate) enum SecretsCommand {
         /// The name of the secret; the inventory refers to `shop` as `secret://shop`.
         name: String,
     },
+    Import(ImportArgs),
     /// Edit the secrets in $EDITOR.
     ///
     /// The temporary file is kept in memory and deleted when the editor exits. Without a terminal, the
@@ -52,4 +55,21 @@ pub(crate) enum SecretsCommand {
         #[arg(long)]
         allow_missing: bool,
     },
+}
+
+/// Store the secrets of a .env file, and print the inventory's lines.
+///
+/// Values that look like passwords, keys or tokens are stored, and the others are printed. Variables that hacluster
+/// sets itself, such as `DATABASE_URL`, are left out.
+#[derive(Debug, Args)]
+pub(crate) struct ImportArgs {
+    /// The file, or - for standard input.
+    #[arg(value_name = "FILE", id = "dotenv")]
+    pub(crate) file: PathBuf,
+    /// Start the names of the secrets with this application's name.
+    #[arg(long, value_name = "APP")]
+    pub(crate) app: Option<String>,
+    /// Replace the stored secrets that have other values.
+    #[arg(long)]
+    pub(crate) overwrite: bool,
 }

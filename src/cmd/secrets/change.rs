@@ -103,7 +103,7 @@ fn ca_rotation_steps() -> &'static str {
 
 /// Fails if `name` is the CA. The CA cannot be set like other secrets, because every certificate depends on
 /// it.
-fn reject_ca_name(name: &str) -> Result<(), Failure> {
+pub(super) fn reject_ca_name(name: &str) -> Result<(), Failure> {
     if name != CA_SECRET_NAME {
         return Ok(());
     }

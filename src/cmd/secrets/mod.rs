@@ -9,6 +9,7 @@
 mod change;
 mod edit;
 mod get;
+mod import;
 mod init;
 mod list;
 mod prompt;
@@ -45,6 +46,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
         }
         SecretsCommand::Get { name } => get::run(ui, &loaded, &globals.file, name)?,
         SecretsCommand::Set { name } => change::set(ui, &loaded, name)?,
+        SecretsCommand::Import(args) => import::run(ui, &loaded, args)?,
         SecretsCommand::Edit => edit::run(ui, &loaded)?,
         SecretsCommand::Rotate { names } => change::rotate(ui, &loaded, names)?,
         SecretsCommand::Rekey => change::rekey(ui, &loaded)?,
@@ -73,7 +75,7 @@ impl LoadedSecrets {
         let store = secrets_access::secrets_store(globals, &inventory);
         let guard = if is_for_writing { Some(store.lock()?) } else { None };
         let secrets = match (store.load()?, command) {
-            (None, SecretsCommand::Set { .. }) => {
+            (None, SecretsCommand::Set { .. } | SecretsCommand::Import(_)) => {
                 secrets_access::provisional_secrets(&globals.file, &inventory.cluster.name)?
             }
             (stored, _) => stored,

@@ -1,6 +1,7 @@
 //! Validation of `[[app]]` that depends on where the applications run.
 
 use crate::base::hint::Hint;
+use crate::base::printed_command::HACLUSTER;
 use crate::base::problem::Problem;
 use crate::inventory::Inventory;
 use crate::inventory::OPEN_CHOICE;
@@ -8,6 +9,7 @@ use crate::inventory::check::components::unmatched_selectors;
 use crate::inventory::declaration::constraints::Runtime;
 use crate::inventory::product::app::{DockerApp, built_in_apps, cron_schedule, uses_cron};
 use crate::inventory::product::built_image::BUILT_IMAGE_PREFIX;
+use crate::inventory::product::processes::{IMAGE_KEYS, MAX_CONTAINERS};
 use crate::inventory::tables::DeclaredTable;
 use crate::inventory::value::variable_value::{Part, PartKind};
 use crate::inventory::value::volume::{Volume, VolumeKind};
@@ -116,6 +118,56 @@ pub(crate) fn nomad_replicas(inventory: &Inventory) -> Vec<Problem> {
         )
     };
     DockerApp::on_nomad(inventory).iter().filter(|app| !app.is_worker()).filter_map(check).collect()
+}
+
+/// Rejects a number of replicas that Docker nodes cannot run, or that would let the order of the nodes choose a volume.
+pub(crate) fn docker_replicas(inventory: &Inventory) -> Vec<Problem> {
+    let check = |app: &DockerApp<'_>| {
+        let (table, path) = (&app.table, app.table.path_of("replicas"));
+        let counts = table.values["containers"].as_object()?;
+        let most = counts.values().filter_map(serde_json::Value::as_u64).max()?;
+        let has_local_data =
+            app.volumes().any(|(_, one)| one.kind != VolumeKind::Export && !one.is_read_only);
+        let (message, help) = if table.values["replicas"] == 0 {
+            (
+                "an application needs at least one replica",
+                format!("pause it with `{HACLUSTER} app stop {}`", app.name()),
+            )
+        } else if most > MAX_CONTAINERS {
+            (
+                "a node cannot run this many containers",
+                format!("choose at most {MAX_CONTAINERS} for each node"),
+            )
+        } else if most > 1 && table.values["stop_first"] == true {
+            ("with `stop_first`, a node can run only one container", "lower `replicas`".to_owned())
+        } else if has_local_data && table.texts("hosts").is_empty() {
+            ("the application has a volume of its node, so it must name that node", "set `hosts`".to_owned())
+        } else {
+            return None;
+        };
+        Some(inventory.problem(CODE, &path, message).help(help))
+    };
+    DockerApp::standalone(inventory).iter().filter_map(check).collect()
+}
+
+/// Rejects a process that names another image or source than its application.
+pub(crate) fn own_images(inventory: &Inventory) -> Vec<Problem> {
+    let (apps, mut problems) = (built_in_apps(inventory), Vec::new());
+    for process in &apps {
+        let Some(main) = apps
+            .iter()
+            .find(|app| app.values["name"] == process.values["part_of"] && app.values["part_of"].is_null())
+        else {
+            continue;
+        };
+        let span = |app: &DeclaredTable<'_>, key| inventory.written(&app.path_of(key)).map(|at| at.span);
+        for key in IMAGE_KEYS.split(' ').filter(|key| span(process, key) != span(main, key)) {
+            let message =
+                format!("a process has the image of {}, so it cannot set `{key}`", main.text("name"));
+            problems.push(inventory.problem(CODE, &process.path_of(key), message).help(Hint::remove_line()));
+        }
+    }
+    problems
 }
 
 /// Rejects the settings of a build that contradict each other or would store a secret in the image.

@@ -71,6 +71,12 @@ impl<'w> Application<'w> {
         self.table.text("name")
     }
 
+    /// Returns the application `name`, followed by its processes.
+    pub(crate) fn with_processes(cluster: &'w Cluster, name: &str) -> Result<Vec<Self>, Failure> {
+        let processes = Self::all(cluster).into_iter().filter(|app| app.table.text("part_of") == name);
+        Ok([Self::find(cluster, name)?].into_iter().chain(processes).collect())
+    }
+
     /// Returns the command that runs `command`, which is shell text, in a running container.
     pub(crate) fn exec_command(&self, streams: Streams, command: &str) -> String {
         let (name, has_input, has_terminal) =
@@ -131,7 +137,13 @@ impl<'w> Application<'w> {
         }
     }
 
-    pub(crate) fn releases_query(&self) -> String {
-        format!("{PROGRAM} releases {}", self.name())
+    /// Returns the script that stops or starts the containers of one Docker node.
+    pub(crate) fn pause_script(&self, is_stopped: bool, operator: &str) -> String {
+        format!(
+            "{PROGRAM} {} {} {}",
+            if is_stopped { "stop" } else { "resume" },
+            self.name(),
+            quote(operator)
+        )
     }
 }

@@ -5,7 +5,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::exec::PastRun;
+use crate::exec::{PastRun, Provenance};
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Release {
@@ -13,6 +13,9 @@ pub(crate) struct Release {
     pub(crate) time: i64,
     pub(crate) image: String,
     pub(crate) ok: bool,
+    /// The operator, and the commit of the source or else of the inventory.
+    #[serde(default)]
+    pub(crate) origin: Provenance,
 }
 
 /// Merges the histories of several nodes, oldest first. Consecutive entries of one image and result become one.
@@ -28,11 +31,17 @@ pub(crate) fn from_journals(runs: &[PastRun], name: &str) -> Vec<Release> {
     let release = |run: &PastRun| {
         let inventory: serde_json::Value = toml::from_str(&run.text).ok()?;
         let apps = inventory["app"].as_array().map_or(std::slice::from_ref(&inventory["app"]), Vec::as_slice);
-        let app = apps.iter().find(|app| app["name"].as_str().unwrap_or("app") == name)?;
+        let find = |name: &str| apps.iter().find(|app| app["name"].as_str().unwrap_or("app") == name);
+        let app = find(find(name)?["part_of"].as_str().unwrap_or(name))?;
         let time =
             Timestamp::strptime("%Y%m%dT%H%M%S%z", run.run.split_once('Z')?.0.to_owned() + "+0000").ok()?;
         let ok = run.failed.is_empty() && run.seconds.is_some();
-        Some(Release { time: time.as_second(), image: app["image"].as_str()?.to_owned(), ok })
+        Some(Release {
+            time: time.as_second(),
+            image: app["image"].as_str()?.to_owned(),
+            ok,
+            origin: run.provenance.clone(),
+        })
     };
     merge([runs.iter().filter_map(release).collect()])
 }

@@ -8,9 +8,10 @@ use serde_json::json;
 use crate::base::node_package;
 use crate::base::printed_command::HACLUSTER;
 use crate::facts::Needs;
-use crate::inventory::product::app::DockerApp;
+use crate::inventory::product::app::{DockerApp, built_in_apps};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
+use crate::report::time::format_span;
 
 /// The output of `hacluster-app report`.
 #[derive(Debug, Deserialize, Serialize)]
@@ -24,6 +25,15 @@ struct NodeReport {
     /// The URL to which the health check is redirected.
     #[serde(default)]
     health_redirect: Option<String>,
+    stopped: Option<Stop>,
+    /// The number of healthy containers.
+    containers: u64,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+struct Stop {
+    time: f64,
+    operator: String,
 }
 
 fn report_query(app: &DockerApp<'_>) -> String {
@@ -45,21 +55,64 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         };
         let nodes = cluster.hosts.iter().filter(|host| app.runs_on(host));
         let reports: BTreeMap<&str, _> = nodes.map(|host| (host.name.as_str(), read(host))).collect();
-        add_app(&mut section, app.name(), &reports);
+        if !add_stop(&mut section, app.name(), &reports, cluster.view.now) {
+            add_app(&mut section, app.name(), &reports);
+            add_replicas(&mut section, &app, &reports);
+        }
         if let Some(url) = reports.values().flatten().find_map(|report| report.health_redirect.as_ref()) {
             let text =
                 format!("{}: `health` only redirects to {url}; choose a path that returns 200", app.name());
             section.lines.push(("app", text, LineSeverity::Warning));
         }
-        values.push(json!({ "name": app.name(), "nodes": reports }));
+        values.push(json!({ "name": app.name(), "is_stopped": reports.values().flatten().any(|one| one.stopped.is_some()), "nodes": reports }));
+    }
+    for app in built_in_apps(cluster.inventory).iter().filter(|app| app.values["stopped"] == true) {
+        section.lines.push(("app", format!("{}: stopped", app.text("name")), LineSeverity::Warning));
+        values.push(json!({ "name": app.text("name"), "is_stopped": true }));
     }
     section.outages.dedup();
     section.values.extend((!values.is_empty()).then(|| ("apps", json!(values))));
     section
 }
 
-/// Adds one application. A node's report is `None` if it could not be read.
-fn add_app(section: &mut StatusSection, name: &str, reports: &BTreeMap<&str, Option<NodeReport>>) {
+/// The report of each node, or `None` if it could not be read.
+type Reports<'a> = BTreeMap<&'a str, Option<NodeReport>>;
+
+/// Adds an application that is stopped on any node, and returns whether it is.
+fn add_stop(section: &mut StatusSection, name: &str, reports: &Reports<'_>, now: u64) -> bool {
+    let Some(stop) = reports.values().flatten().find_map(|report| report.stopped.as_ref()) else {
+        return false;
+    };
+    let age = format_span((f64::from(u32::try_from(now).unwrap_or(u32::MAX)) - stop.time).max(0.0));
+    let text =
+        format!("{name}: stopped by {} {age} ago; `{HACLUSTER} app start {name}` starts it", stop.operator);
+    section.lines.push(("app", text, LineSeverity::Warning));
+    let running =
+        reports.iter().filter(|(_, report)| report.as_ref().is_some_and(|one| one.stopped.is_none()));
+    section.findings.problems.extend(running.map(|(host, _)| {
+        format!("{name} runs on {host}, but is stopped on other nodes; repeat `{HACLUSTER} app stop {name}` or `{HACLUSTER} app start {name}`")
+    }));
+    true
+}
+
+/// Adds the number of healthy containers of an application with `replicas`.
+fn add_replicas(section: &mut StatusSection, app: &DockerApp<'_>, reports: &Reports<'_>) {
+    let (name, Some(wanted)) = (app.name(), app.table.values["containers"].as_object()) else { return };
+    let healthy: u64 = reports.values().flatten().map(|report| report.containers).sum();
+    if let Some((_, text, _)) = section.lines.last_mut() {
+        text.push_str(&format!(" ({healthy} of {} containers)", app.table.values["replicas"]));
+    }
+    for (host, report) in reports.iter().filter_map(|(host, report)| Some((*host, report.as_ref()?))) {
+        if report.is_healthy && Some(report.containers) < wanted[host].as_u64() {
+            section.findings.problems.push(format!(
+                "{name} has {} of its {} containers on {host}; see `{HACLUSTER} app logs {name}`",
+                report.containers, wanted[host]
+            ));
+        }
+    }
+}
+
+fn add_app(section: &mut StatusSection, name: &str, reports: &Reports<'_>) {
     let mut by_image = BTreeMap::<&str, Vec<&str>>::new();
     for (host, report) in reports.iter().filter_map(|(host, report)| Some((*host, report.as_ref()?))) {
         if let Some(image) = report.image.as_deref().filter(|_| report.is_healthy) {
@@ -101,6 +154,8 @@ mod tests {
             failed_jobs: Vec::new(),
             unmapped_volumes: Vec::new(),
             health_redirect: None,
+            stopped: None,
+            containers: 1,
         };
         let reports = ["a", "b"].into_iter().zip(nodes.map(|node| node.map(report))).collect();
         let mut section = StatusSection::default();

@@ -8,16 +8,21 @@ use crate::base::problem::Problem;
 use crate::base::span::{Source, SourceLocation, line_of};
 
 #[derive(Debug)]
-pub(super) struct Assignment {
-    pub(super) name: String,
-    /// The value before interpolation, with each literal `$` doubled.
-    pub(super) value: String,
-    pub(super) at: SourceLocation,
+pub(crate) struct Assignment {
+    pub(crate) name: String,
+    /// The value before interpolation.
+    pub(crate) value: String,
+    pub(crate) at: SourceLocation,
     /// The whole lines of the assignment.
-    pub(super) lines: Range<usize>,
+    pub(crate) lines: Range<usize>,
 }
 
 pub(super) fn parse(source: &Arc<Source>) -> Result<Vec<Assignment>, Problem> {
+    parse_with(source, "$$")
+}
+
+/// Parses a file, and writes `dollar` for each `$` that is quoted or escaped.
+pub(crate) fn parse_with(source: &Arc<Source>, dollar: &str) -> Result<Vec<Assignment>, Problem> {
     let (text, mut start, mut assignments) = (source.text.as_str(), 0, Vec::new());
     while start < text.len() {
         let mut lines = start..line_of(text, start).end;
@@ -34,7 +39,7 @@ pub(super) fn parse(source: &Arc<Source>) -> Result<Vec<Assignment>, Problem> {
             // A name alone takes its value from the environment.
             if written.len() < line.len() {
                 let rest = &text[start + written.len() + 1..];
-                let (value, after) = read_value(rest).ok_or_else(|| {
+                let (value, after) = read_value(rest, dollar).ok_or_else(|| {
                     invalid(&at, format!("the value of {name} has no closing quote")).help("add the quote")
                 })?;
                 lines.end = line_of(text, text.len() - after.len()).end;
@@ -47,7 +52,7 @@ pub(super) fn parse(source: &Arc<Source>) -> Result<Vec<Assignment>, Problem> {
 }
 
 /// Returns the value at the start of `text`, and the text after it.
-fn read_value(text: &str) -> Option<(String, &str)> {
+fn read_value<'t>(text: &'t str, dollar: &str) -> Option<(String, &'t str)> {
     let text = text.trim_start_matches([' ', '\t']);
     let Some(quote) = text.chars().next().filter(|first| ['"', '\''].contains(first)) else {
         let (line, after) = text.split_at(text.find('\n').unwrap_or(text.len()));
@@ -57,11 +62,11 @@ fn read_value(text: &str) -> Option<(String, &str)> {
     loop {
         match (chars.next()?, quote) {
             (next, _) if next == quote => return Some((value, chars.as_str())),
-            ('$', '\'') => value.push_str("$$"),
+            ('$', '\'') => value.push_str(dollar),
             ('\\', _) => match (chars.next()?, quote) {
                 (next, _) if next == quote => value.push(quote),
-                ('$', '"') => value.push_str("$$"),
-                ('$', _) => value.push_str("\\$$"),
+                ('$', '"') => value.push_str(dollar),
+                ('$', _) => value.extend(["\\", dollar]),
                 ('\\', '"') => value.push('\\'),
                 ('n', '"') => value.push('\n'),
                 ('r', '"') => value.push('\r'),

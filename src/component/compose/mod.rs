@@ -8,7 +8,7 @@
 //! Only the parts that concern the node are read. Compose itself checks the rest, before the node installs the file.
 
 mod directory;
-mod dotenv;
+pub(crate) mod dotenv;
 mod interpolation;
 mod keys;
 mod local;

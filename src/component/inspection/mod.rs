@@ -12,6 +12,7 @@ pub(crate) mod incident;
 pub(crate) mod insights;
 mod lost_commits;
 pub(crate) mod probe;
+pub(crate) mod runs;
 mod support_dates;
 pub(crate) mod timeline;
 mod trend;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, select_ok};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -81,6 +81,27 @@ impl Probe<'_> {
             return Err(failure.hint(format!("check the connections with `{HACLUSTER} status`")));
         }
         Ok(all)
+    }
+
+    /// Returns the first response of the nodes with `role`, so that a node that is down causes no delay.
+    pub(crate) async fn run_on_any(
+        &self,
+        workspace: &Workspace,
+        role: &str,
+    ) -> Result<(String, Value), Failure> {
+        let targets = ssh_targets(workspace, &workspace.names_with_role(role)).await?;
+        if targets.is_empty() {
+            return Err(Failure::new(Reason::Usage, format!("the inventory has no [{role}]")));
+        }
+        let probes = targets.iter().map(|target| {
+            Box::pin(async move {
+                let result = self.run_on(workspace, target).await;
+                result
+                    .map(|(response, _)| (target.name.clone(), response.result))
+                    .map_err(|why| Failure::on_host(&target.name, why))
+            })
+        });
+        Ok(select_ok(probes).await?.0)
     }
 
     async fn run_on<T: DeserializeOwned>(

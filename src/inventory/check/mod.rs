@@ -32,6 +32,7 @@ pub(crate) mod limits;
 pub(crate) mod logins;
 pub(crate) mod names;
 pub(crate) mod networks;
+pub(crate) mod operator_keys;
 pub(crate) mod ports;
 pub(crate) mod references;
 pub(crate) mod sites;

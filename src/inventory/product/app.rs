@@ -73,6 +73,9 @@ impl<'t> DockerApp<'t> {
     }
 
     pub(crate) fn runs_on(&self, host: &Host) -> bool {
+        if let Some(containers) = self.table.values["containers"].as_object() {
+            return containers.contains_key(&host.name);
+        }
         let selectors = self.table.texts("hosts");
         self.can_run_on(host)
             && (selectors.is_empty() || selectors.iter().any(|one| host.is_selected_by(one)))

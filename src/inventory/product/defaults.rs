@@ -85,7 +85,7 @@ pub(crate) fn implied_components(tables: &BuiltIn, declared: &BTreeMap<&str, Jso
 pub(crate) fn isolate_applications(apps: Option<&mut Json>) {
     let apps = apps.and_then(Json::as_array_mut).into_iter().flatten();
     let enabled: Vec<_> = apps.filter(|app| app["enabled"] == true).collect();
-    let has_several = enabled.len() > 1;
+    let has_several = enabled.iter().filter(|app| app["part_of"].is_null()).count() > 1;
     for app in enabled.into_iter().filter(|app| has_several && app.get("isolated") == Some(&Json::Null)) {
         app["isolated"] = true.into();
     }

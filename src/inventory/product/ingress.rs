@@ -45,5 +45,7 @@ table! {
         nginx: bool = false;
         /// time that a client has to send a request with its body
         upload_timeout: Seconds = Seconds(3600);
+        /// log every request with its URL and client address, for `app logs --requests`
+        log_requests: bool = false;
     }
 }

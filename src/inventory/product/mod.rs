@@ -22,5 +22,6 @@ pub(crate) mod ledger_names;
 pub(crate) mod native_settings;
 pub(crate) mod overlay;
 pub mod postgres;
+pub(crate) mod processes;
 pub(crate) mod proxmox;
 pub(crate) mod vip_provider;

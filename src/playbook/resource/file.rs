@@ -50,6 +50,9 @@ pub struct File {
     /// the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_remove: Option<String>,
+    /// Whether the file stays on the host when its step is gone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep: bool,
     /// The built-in check for the content's format.
     #[serde(default)]
     pub lint: Option<Lint>,
@@ -105,6 +108,7 @@ impl File {
             mode: mode(),
             validate: None,
             on_remove: None,
+            keep: false,
             lint: None,
             expect: BTreeMap::new(),
             absent: false,
@@ -293,7 +297,7 @@ impl ResourceKind for File {
 
 impl Removable for File {
     fn removal_policy(&self) -> RemovalPolicy {
-        RemovalPolicy::InStage(RemovalStage::Objects)
+        if self.keep { RemovalPolicy::Never } else { RemovalPolicy::InStage(RemovalStage::Objects) }
     }
 
     fn custom_removal_script(&self, _also_removed: &BTreeSet<String>) -> Option<Script> {

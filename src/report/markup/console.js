@@ -2,7 +2,8 @@
 
 const PANELS = [
   { title: "Nodes", commands: /^status/, view: nodesPanel, isWide: true },
-  { title: "Timeline", commands: /^why/, view: timelinePanel, isWide: true },
+  { title: "Graphs", commands: { test: (command) => command === `console --graphs=${graphPeriod}` }, view: graphsPanel, isWide: true },
+  { title: "Timeline", commands: /^why$/, view: timelinePanel, isWide: true },
   { title: "Alerts", commands: /^alerts/, view: alertsPanel },
   { title: "Forecast", commands: /^forecast/, view: forecastPanel },
   { title: "Data", commands: /^(explain|backup)/, view: dataPanel },
@@ -21,16 +22,25 @@ const age = (source) => state.now - source.time + (Date.now() - received) / 1000
 const isStale = (source) => !isConnected || source.error || (source.time && age(source) > 2 * source.interval + 40);
 const recordsOf = (command, ...types) => ofType(state.sources[command]?.records ?? [], ...types);
 
-function timelinePanel(records) {
+let graphPeriod = GRAPH_PERIODS.Hour;
+
+function periodButtons(id, periods, chosen, choose) {
   const button = ([label, seconds]) => withProperties(h("button", label), {
-    id: `period-${seconds}`,
-    ariaPressed: seconds === period,
+    id: `${id}-${seconds}`,
+    ariaPressed: seconds === chosen,
     onclick() {
-      period = seconds;
+      choose(seconds);
       show();
     },
   });
-  return [h("div.legend", Object.entries(PERIODS).map(button)), timelineView(records, period, 4)];
+  return h("div.legend", Object.entries(periods).map(button));
+}
+
+const timelinePanel = (records) => [periodButtons("period", PERIODS, period, (seconds) => (period = seconds)), timelineView(records, period, 4)];
+
+function graphsPanel(records) {
+  const all = Object.values(state.sources).flatMap((source) => source.records);
+  return [periodButtons("graphs", GRAPH_PERIODS, graphPeriod, (seconds) => (graphPeriod = seconds)), graphsView(ofType(records, "graphs")[0], all)];
 }
 
 // Returns links to the panels that need attention even if the cluster is healthy.
@@ -86,7 +96,7 @@ function showPanel({ title, commands, view, isWide }) {
     loaded.length && `updated ${span(Math.round(Math.max(...loaded.map(age))))} ago`,
     ...sources.map((source) => source.error ?? (!source.time && "loading…")),
   ].filter(Boolean).join(" · ");
-  if (loaded.length) redraw(section.lastChild, view(loaded.flatMap((source) => source.records)));
+  if (loaded.length || view === graphsPanel) redraw(section.lastChild, view(loaded.flatMap((source) => source.records)));
 }
 
 function show() {
@@ -103,7 +113,8 @@ async function poll() {
   } catch {
     isConnected = false;
   }
-  setTimeout(poll, 2000);
+  const isLoading = isConnected && Object.values(state.sources).some((source) => !source.time && !source.error);
+  setTimeout(poll, isLoading ? 300 : 2000);
   show();
 }
 

@@ -61,7 +61,8 @@ function dataPanel(records) {
 
 function applicationsPanel(records) {
   const tones = { current: "good", failed: "critical", replaced: "neutral" };
-  const view = (one) => item([badge(tones[one.result], one.result), one.image, " ", h("small", date(one.time))]);
+  const view = (one) => item([badge(tones[one.result], one.result), one.image, " ", h("small", date(one.time))],
+    [one.commit?.slice(0, 7), one.subject, one.user && `by ${one.user}`].filter(Boolean).join(" "));
   const byApplication = [...Map.groupBy(ofType(records, "release").reverse(), (release) => release.app)];
   return orElse(byApplication.map(([name, releases]) => [
     h("p", h("b", name), " ", releases.some((one) => one.result === "replaced") && h("code", `hacluster app rollback ${name}`)),

@@ -1,4 +1,4 @@
-//! Brings a built image to a node, just before the step that loads it.
+//! Brings a built image to a node, just before the step that loads it, and the origin of a release before that release.
 //!
 //! Builds are not reproducible, so an image is built only if no reachable node has it. The archives pass through this
 //! machine, because nodes cannot log in to each other.
@@ -8,14 +8,17 @@ use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::Mutex;
 
 use super::engine::{Engine, StoredImage};
 use crate::base::printed_command::HACLUSTER;
+use crate::base::shell::quote;
 use crate::component::app::operations::Application;
-use crate::exec::{Delivery, Event, EventSink, upload_file};
+use crate::component::app::progress::TRANSFER;
+use crate::exec::{Delivery, Event, EventSink, Provenance, upload_file};
 use crate::inventory::product::app::DockerApp;
 use crate::playbook::expand::Resource;
 use crate::project::build::Build;
@@ -28,6 +31,9 @@ type Links = BTreeMap<String, Arc<Connection>>;
 #[derive(Debug)]
 pub(crate) struct ImageDelivery {
     builds: Vec<Build>,
+    inventory: PathBuf,
+    /// The image of each application.
+    images: BTreeMap<String, String>,
     /// The nodes that run an application or build one.
     holders: BTreeSet<String>,
     /// The nodes on which releases remove old images.
@@ -54,12 +60,16 @@ impl Delivery for ImageDelivery {
         links: Links,
         sink: &'a dyn EventSink,
     ) -> BoxFuture<'a, Result<(), String>> {
-        let is_load = resource.is_step("app-docker", "built-image");
-        let build = self.builds.iter().find(|build| is_load && resource.item.as_deref() == Some(&build.app));
+        let app = resource.item.as_deref().unwrap_or_default();
+        let (build, is_step) =
+            (self.builds.iter().find(|build| build.app == app), |step| resource.is_step("app-docker", step));
         Box::pin(async move {
             match build {
-                Some(build) => self.send(build, host, &links, sink).await,
-                None => Ok(()),
+                Some(build) if is_step("built-image") => self.send(build, host, &links, sink).await,
+                _ if is_step("release") || is_step("migration") => {
+                    self.send_origin(app, build, host, &links).await
+                }
+                _ => Ok(()),
             }
         })
     }
@@ -67,13 +77,16 @@ impl Delivery for ImageDelivery {
 
 impl ImageDelivery {
     pub(crate) fn new(workspace: &Workspace) -> Self {
-        let mut app_nodes = BTreeSet::new();
+        let (mut app_nodes, mut images) = (BTreeSet::new(), BTreeMap::new());
         for app in DockerApp::standalone(&workspace.inventory) {
+            images.insert(app.name().to_owned(), app.table.text("image").to_owned());
             let nodes = workspace.hosts.iter().filter(|host| app.runs_on(host));
             app_nodes.extend(nodes.map(|host| (host.name.clone(), app.table.text("image").to_owned())));
         }
         Self {
             builds: workspace.builds.clone(),
+            inventory: workspace.file.clone(),
+            images,
             holders: workspace.names_with_role("docker").into_iter().map(str::to_owned).collect(),
             app_nodes,
             directory: inventory_state_dir(&workspace.file).join(format!("images-{}", std::process::id())),
@@ -100,6 +113,29 @@ impl ImageDelivery {
         self.send(&build, host, links, sink).await.map(|()| Some(build.image))
     }
 
+    /// Stores the operator and the commit for the node's record of the release. The node knows the commit of an earlier build.
+    async fn send_origin(
+        &self,
+        app: &str,
+        build: Option<&Build>,
+        host: &str,
+        links: &Links,
+    ) -> Result<(), String> {
+        let Some((link, image)) = links.get(host).zip(self.images.get(app)) else { return Ok(()) };
+        let origin = match build.map(|build| &build.source) {
+            Some(Ok((source, current))) if current == image => {
+                Provenance::of_paths(&source.directory, &[".".into()])
+            }
+            Some(_) => Provenance { user: Provenance::operator(), ..Provenance::default() },
+            None => Provenance::detect(&self.inventory),
+        };
+        let record = quote(&serde_json::json!({ "image": image, "origin": origin }).to_string());
+        let script = format!(
+            "umask 077; d=/var/lib/hacluster-apps/{app}; mkdir -p $d && printf %s {record} >$d/origin.new && sync $d/origin.new && mv $d/origin.new $d/origin.json"
+        );
+        link.run_checked(&script, Duration::from_mins(1)).await.map(drop)
+    }
+
     async fn send(
         &self,
         build: &Build,
@@ -112,7 +148,8 @@ impl ImageDelivery {
         let (image, key) = (&build.image, (host.to_owned(), build.image.clone()));
         let (architecture, present) = node(host, link).inventory().await?;
         let mut progress = self.progress.lock().await;
-        let origin = self.origin(build, &architecture, links, &mut progress, &report).await?;
+        let origin = self.origin(build, &architecture, links, &mut progress, host, sink).await?;
+        let started = Instant::now();
         if origin.engine.location() == host || progress.uploaded.contains(&key) {
             return Ok(());
         }
@@ -135,6 +172,7 @@ impl ImageDelivery {
             total - shared
         );
         sink.event(Event::Note { text });
+        sink.event(phase(build, TRANSFER, host, started));
         Ok(())
     }
 
@@ -144,13 +182,14 @@ impl ImageDelivery {
         architecture: &str,
         links: &Links,
         progress: &mut Progress,
-        report: &(dyn Fn(String) + Sync),
+        host: &str,
+        sink: &dyn EventSink,
     ) -> Result<StoredImage, String> {
         let key = (build.image.clone(), architecture.to_owned());
         if let Some(known) = progress.origins.get(&key) {
             return known.clone();
         }
-        let origin = self.find_or_build(build, architecture, links, report).await;
+        let origin = self.find_or_build(build, architecture, links, host, sink).await;
         // An engine has one image per tag, so this one has replaced its build for another architecture.
         let is_replaced = |other: &StoredImage| {
             origin.as_ref().is_ok_and(|new| new.engine.location() == other.engine.location())
@@ -167,7 +206,8 @@ impl ImageDelivery {
         build: &Build,
         architecture: &str,
         links: &Links,
-        report: &(dyn Fn(String) + Sync),
+        host: &str,
+        sink: &dyn EventSink,
     ) -> Result<StoredImage, String> {
         let Build { app, image, .. } = build;
         let nodes = links.iter().filter(|(name, _)| self.holders.contains(*name));
@@ -187,7 +227,8 @@ impl ImageDelivery {
             None => Engine::local().await?,
         };
         engine.wait_until_running().await?;
-        report(format!("building {image} on {}", engine.location()));
+        let (what, started) = (format!("building {image} on {}", engine.location()), Instant::now());
+        sink.event(Event::Progress { host: host.to_owned(), what });
         let (archive, files) = (self.file("context.tar")?, context.clone());
         let path = archive.clone();
         let tag =
@@ -199,6 +240,7 @@ impl ImageDelivery {
             format!("{why}\nthe build of {app} on {} failed, so nothing was released", engine.location())
         };
         engine.build(image, architecture, context, &archive).await.map_err(failed)?;
+        sink.event(phase(build, "build", engine.location(), started));
         self.check_build(build, architecture, &engine).await
     }
 
@@ -237,6 +279,11 @@ impl Drop for ImageDelivery {
         // The directory exists only if an image was sent.
         let _ = fs::remove_dir_all(&self.directory);
     }
+}
+
+fn phase(build: &Build, phase: &'static str, host: &str, started: Instant) -> Event {
+    let millis = started.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
+    Event::Phase { subject: build.app.clone(), phase, host: host.to_owned(), millis }
 }
 
 fn node(name: &str, link: &Arc<Connection>) -> Engine {

@@ -18,7 +18,7 @@ hac_build() {
     hac_status=0
     hac_log=$("$ENGINE" build --force-rm "$@" - <"$hac_context" 2>&1) || hac_status=$?
     rm -f "$hac_context"
-    [ $hac_status = 0 ] || printf '%s\n' "$hac_log" | grep . | tail -n 15 >&2
+    [ $hac_status = 0 ] || printf '%s\n' "$hac_log" | tail -n 30 >&2
     return $hac_status
 }
 

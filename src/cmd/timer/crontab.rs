@@ -14,9 +14,8 @@ pub(crate) fn quote_on_one_line(value: &str) -> String {
     format!("\"$(printf %b {})\"", quote(&value.replace('\\', r"\\").replace('\n', r"\n")))
 }
 
-/// Returns the entry that runs a one-line shell command every `minutes` minutes.
-pub(crate) fn entry(minutes: u32, command: &str) -> Result<String, Failure> {
-    let (schedule, guard) = schedule(minutes);
+/// Returns the entry that runs a one-line shell command at the times of a [`schedule`].
+pub(crate) fn entry((schedule, guard): &(String, String), command: &str) -> Result<String, Failure> {
     let command = escape(&format!("{guard}{command}"));
     if command.len() > MAX_COMMAND_BYTES {
         let message = format!(
@@ -34,7 +33,7 @@ pub(crate) fn entry(minutes: u32, command: &str) -> Result<String, Failure> {
 ///
 /// Cron restarts its count every hour or day: `*/45` fires at :00 and :45. For such an interval the entry
 /// fires more often, at a common divisor, and the condition allows one run per interval.
-fn schedule(minutes: u32) -> (String, String) {
+pub(crate) fn schedule(minutes: u32) -> (String, String) {
     let step =
         (1..=60).rfind(|step| 60_u32.is_multiple_of(*step) && minutes.is_multiple_of(*step)).unwrap_or(1);
     let hours = minutes / 60;
@@ -89,7 +88,7 @@ mod tests {
 
     #[test]
     fn intervals_that_divide_an_hour_or_a_day_need_no_guard() {
-        let entries = [15, 60, 360, 1440].map(|minutes| entry(minutes, "x").unwrap());
+        let entries = [15, 60, 360, 1440].map(|minutes| entry(&schedule(minutes), "x").unwrap());
         assert_eq!(entries, ["*/15 * * * * x", "0 */1 * * * x", "0 */6 * * * x", "0 0 * * * x"]);
     }
 
@@ -110,6 +109,6 @@ mod tests {
 
     #[test]
     fn a_command_that_cron_would_reject_is_an_error() {
-        assert_eq!(entry(15, &"x".repeat(999)).unwrap_err().reason, Reason::Usage);
+        assert_eq!(entry(&schedule(15), &"x".repeat(999)).unwrap_err().reason, Reason::Usage);
     }
 }
