@@ -10,6 +10,7 @@ mod cli_reference;
 mod compat;
 mod completions;
 mod compose;
+mod daily_work;
 mod data_stores;
 mod environments;
 mod explain;

@@ -119,7 +119,7 @@ fn journals_appear_in_the_history() {
         let (workspace, journal) = (TestProject::new(VALID_INVENTORY), fixture(release, "journal.jsonl"));
         write_private(&journal_path(&workspace, release), &journal);
         let started: Value = serde_json::from_str(journal.lines().next().unwrap()).unwrap();
-        let history = succeed(workspace.run(&["--json", "history"]));
+        let history = succeed(workspace.run(&["--json", "history", "--local"]));
         let run: Value = serde_json::from_str(history.lines().last().unwrap()).unwrap();
         assert_eq!(run["run"], started["run"], "{release}");
         assert_eq!(run["changed"], journal.matches(r#""outcome":"changed""#).count(), "{release}");

@@ -38,6 +38,7 @@ mod components;
 mod confirmation;
 mod consul_nomad;
 mod partition;
+mod daily_work;
 mod data_disk;
 mod data_stores;
 mod database;
@@ -201,6 +202,7 @@ const OTHERS: &[&[Drill]] = &[
     apps::DRILLS,
     real_apps::DRILLS,
     app_operations::DRILLS,
+    daily_work::DRILLS,
     node_down::DRILLS,
     slow_node::DRILLS,
     vagrant::DRILLS,

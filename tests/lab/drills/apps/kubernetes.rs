@@ -29,7 +29,10 @@ fn prepare(stage: &mut Stage) -> Result {
     THREE_NODES.prepare(stage)?;
     NODES.into_iter().try_for_each(|node| kubernetes::install_runtime(stage, node))?;
     stage.workdir.edit("[k3s]\n", &format!("[k3s]\nversion = \"{}\"\n", servers[0].version))?;
-    stage.workdir.edit("[ingress]\n", "[ingress]\ncertificate = \"self-signed\"\nversion = \"v3.7.1\"\n")?;
+    stage.workdir.edit(
+        "[ingress]\n",
+        "[ingress]\ncertificate = \"self-signed\"\nversion = \"v3.7.1\"\nlog_requests = true\n",
+    )?;
     private_registry::add_to_inventory(stage)
 }
 
@@ -100,6 +103,23 @@ fn check_files_and_rotation(stage: &mut Stage) -> Result {
     Ok(())
 }
 
+/// Stops the site, which `apply` must not undo, and finds its requests in the log of the ingress.
+fn check_pause(stage: &mut Stage) -> Result {
+    stage.expect(0, &["app", "stop", "app", "--auto-approve"])?;
+    stage.expect_converged()?;
+    wait_for("the status 503", seconds(60), seconds(1), || {
+        let response = THREE_NODES.curl(stage, "/paused", &["-i"])?;
+        ensure!(response.stdout.contains(" 503") || response.stderr.contains(" 503"), "{}", response.stdout);
+        Ok(())
+    })?;
+    let list = stage.expect(0, &["app", "list"])?.stdout;
+    ensure!(list.contains("app is stopped"), "{list}");
+    let requests = stage.expect(0, &["app", "logs", "app", "--requests", "--grep", "/paused"])?.stdout;
+    ensure!(requests.contains(" 503 "), "{requests}");
+    stage.expect(0, &["app", "start", "app", "--auto-approve"])?;
+    THREE_NODES.wait_for_page(stage, "/", "1.1").map(drop)
+}
+
 pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     let site = &THREE_NODES;
     prepare(stage)?;
@@ -123,6 +143,7 @@ pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     })?;
     site.wait_for_page(stage, "/", "1.1")?;
     apply(stage)?;
+    check_pause(stage)?;
     check_spreading(stage)?;
     check_stalled_ingress_stays_ready(stage)?;
     check_busy_nodes_keep_serving(stage)?;

@@ -107,7 +107,7 @@ console() {
     prints 2 incidents hacluster why --html incident.html
     hacluster console >console.url &
     eventually test -s console.url
-    /usr/bin/python3 "$here/browser.py" "$(<console.url)" $! "$node" lab kill "$node"
+    /usr/bin/python3 -B "$here/browser.py" "$(<console.url)" $! "$node" lab kill "$node"
     prints 1 '' grep -Ff <(hacluster output postgres.shop.password) state.json
     prints 4 'unused indexes are not listed' hacluster insights
     prints 4 "cannot read $node" hacluster forecast
