@@ -101,7 +101,7 @@ fn an_imported_file_keeps_its_values_and_prints_no_secret() {
         );
     }
     assert_eq!(["secret-key", "a-token"].map(stored), ["a$b$$c#d", ""]);
-    import("SECRET_KEY=hunter2", &["--overwrite"]);
+    assert_eq!(import("SECRET_KEY=hunter2", &["--overwrite"]).code, 0);
     assert_eq!(stored("secret-key"), "hunter2");
 }
 

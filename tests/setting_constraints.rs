@@ -74,5 +74,5 @@ fn an_application_key_is_refused_unless_it_lists_the_runtime() {
     let rest: String = rest.split("runtimes = [").map(|part| part.split_once("], ").unwrap().1).collect();
     let copy_without_runtimes = format!("{start}{rest}");
     assert_eq!(check(&copy_without_runtimes, "", "new"), None);
-    assert_eq!(check(&copy_without_runtimes, "", "replicas"), Some(true));
+    assert_eq!(check(&copy_without_runtimes, "", "max_replicas"), Some(true));
 }

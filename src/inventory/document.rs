@@ -14,16 +14,16 @@ use super::check::RULES;
 use crate::base::plain_file::{self, MAX_FILE_BYTES};
 use crate::base::problem::{MAX_PROBLEMS, Problem, Severity};
 use crate::base::span::{Source, line_indices};
-use crate::inventory::product::app::read_app_files;
+use crate::inventory::product::app::{place_replicas, read_app_files};
 use crate::inventory::product::dr::{is_region_file, region_files};
 use crate::inventory::product::postgres::{replication, rotation};
-use crate::inventory::product::processes;
 
 use super::alias::{Upgrade, upgrade_inventory};
 use super::catalog::Catalog;
 use super::file::Inventory;
 use super::host::hosts;
 use super::host_hint::{suggest_host_name, use_free_addresses};
+use super::key::without_indices;
 use super::reader::{Reader, Spans};
 use super::tables::Tables;
 use super::{base_file, follow_on, literal_secrets, rule_fix, syntax};
@@ -238,7 +238,9 @@ fn model(
     let mut checked = if skips_rules { Vec::new() } else { RULES(&read) };
     // A process repeats the problems of the values that it inherits.
     let mut seen = std::collections::HashSet::new();
-    checked.retain(|one| seen.insert((one.code, one.message.clone(), one.labels.clone(), one.help.clone())));
+    checked.retain(|one| {
+        seen.insert((one.code, without_indices(&one.message), one.labels.clone(), one.help.clone()))
+    });
     // Drop validation errors about values that already have an error.
     checked.retain(|problem| {
         visible(problem) && !problem.labels.iter().any(|(span, _)| invalid_spans.contains(span))
@@ -253,7 +255,7 @@ fn model(
 fn resolve_layout(tables: &mut Tables, spans: &Spans) {
     let hosts = hosts(tables);
     replication::resolve(tables.built_in_mut(), &hosts, spans);
-    processes::place_replicas(tables, &hosts, spans);
+    place_replicas(tables, &hosts, spans);
     tables.built_in_mut().postgres.user = rotation::users_with_defaults(tables);
 }
 

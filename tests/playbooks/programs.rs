@@ -151,14 +151,15 @@ fn one_python_process_runs_all_programs_of_a_probe() {
     for check in checks {
         needs.add_check(&check.to_owned().into());
     }
-    needs.queries.insert("/missing/app releases none".to_owned());
+    needs.queries.insert("/missing/app report none".to_owned());
     needs.add_query_with_input(module_name("app.resolve_tag nginx:1"), Secret::new("not JSON"));
 
     let facts = probe(&needs, &format!("{}:/usr/bin", dir.path().display()));
     assert_eq!(checks.map(|check| &facts.checks[check]), [&Fact::Present(0), &Fact::Present(1)]);
     let outputs: Vec<_> =
         facts.query_outputs.values().map(|output| output.present().unwrap().trim()).collect();
-    assert_eq!(outputs, ["[]", "Expecting value: line 1 column 1 (char 0)"]);
+    assert!(outputs[0].starts_with(r#"{"image": null, "is_healthy": false"#), "{outputs:?}");
+    assert_eq!(outputs[1..], ["Expecting value: line 1 column 1 (char 0)"]);
     assert_eq!(fs::read_to_string(dir.path().join("starts")).unwrap(), "\n");
 
     let without_python = probe(&needs, "/missing");

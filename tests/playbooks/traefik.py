@@ -127,7 +127,7 @@ with open(f"{folder}/settings/{name}", "w", encoding="utf-8") as text:
 ports = {port["name"]: (port["containerPort"], free()) for port in container["ports"]}
 words, api = [], serve(Api)
 for word in container["args"]:
-    if word.startswith("--providers.kubernetes") and word.endswith("=true"):
+    if word.startswith("--providers.kubernetes") and word.endswith("=true") and word.count(".") == 1:
         words.append(word.replace("=true", f".endpoint=http://127.0.0.1:{api}"))
     for old, new in ports.values():
         word = word.replace(f"address=:{old}", f"address=127.0.0.1:{new}")

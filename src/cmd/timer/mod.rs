@@ -13,7 +13,6 @@ use std::{env, fs};
 use serde_json::json;
 
 use super::drift::notify;
-use crate::base::printed_command::HACLUSTER;
 use crate::project::options::Globals;
 use crate::project::user_files;
 use crate::report::error::{Exit, Failure, Reason};
@@ -59,7 +58,7 @@ impl Timer<'_> {
                 let text = format!(
                     "This is a test message from hacluster for the cluster {cluster}.\n\n{occasions}\n"
                 );
-                job.send_test_message(command, &text, &self.arguments[0])?;
+                job.send_test_message(command, &text)?;
                 ui.print_success(
                     "Sent a test message. If it does not arrive, alerts will not arrive either.\n",
                 )?;
@@ -116,7 +115,7 @@ impl Job {
         format!("cd {}; export {}; exec {}", quote(&self.directory), variables.join(" "), arguments.join(" "))
     }
 
-    fn send_test_message(&self, command: &str, text: &str, scheduled: &str) -> Result<(), Failure> {
+    fn send_test_message(&self, command: &str, text: &str) -> Result<(), Failure> {
         let mut shell = notify::shell(command);
         let user = ["USER", "LOGNAME"].into_iter().filter_map(|name| Some((name, env::var_os(name)?)));
         shell.env_clear().envs(user).envs(self.variables.iter().cloned());
@@ -124,9 +123,7 @@ impl Job {
             Failure::new(Reason::Usage, format!("cannot send the test message: `{command}` {cause}"))
                 .hint("the schedule is in effect, but no alert will arrive until this command works")
                 .hint("the command gets PATH and HOME, but no other variables from your shell")
-                .hint(
-                    format!("fix the command or the mail setup, then run `{HACLUSTER} {scheduled} timer` with that command again"),
-                )
+                .hint("fix the command or the mail setup, then set up the timer again")
         })
     }
 }
@@ -195,7 +192,7 @@ fn install_units(ui: &Ui, cluster: &str, job: &Job, timer: &Timer<'_>) -> Result
 fn unit_files(cluster: &str, job: &Job, timer: &Timer<'_>) -> [String; 2] {
     let Timer { name, title, timer_settings, service_settings, .. } = timer;
     let head = format!(
-        "# Written by `hacluster {} timer`.\n[Unit]\nDescription=hacluster {title} of {cluster}\n",
+        "# Written by the command \"hacluster {} timer\".\n[Unit]\nDescription=hacluster {title} of {cluster}\n",
         timer.arguments[0]
     );
     let service = format!(
@@ -257,7 +254,7 @@ mod tests {
             crate::cmd::drift::args::TimerArgs { every: 15, notify: None, skip_test: false, metrics: None };
         let [service, _] = unit_files("cold", &job, &crate::cmd::drift::timer::describe(&args).unwrap());
         insta::assert_snapshot!(service, @r#"
-        # Written by `hacluster drift-check timer`.
+        # Written by the command "hacluster drift-check timer".
         [Unit]
         Description=hacluster drift check of cold
         After=network-online.target

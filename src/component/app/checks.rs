@@ -7,9 +7,9 @@ use crate::inventory::Inventory;
 use crate::inventory::OPEN_CHOICE;
 use crate::inventory::check::components::unmatched_selectors;
 use crate::inventory::declaration::constraints::Runtime;
-use crate::inventory::product::app::{DockerApp, built_in_apps, cron_schedule, uses_cron};
+use crate::inventory::product::app::{DockerApp, MAX_CONTAINERS, built_in_apps, cron_schedule, uses_cron};
 use crate::inventory::product::built_image::BUILT_IMAGE_PREFIX;
-use crate::inventory::product::processes::{IMAGE_KEYS, MAX_CONTAINERS};
+use crate::inventory::product::processes::IMAGE_KEYS;
 use crate::inventory::tables::DeclaredTable;
 use crate::inventory::value::variable_value::{Part, PartKind};
 use crate::inventory::value::volume::{Volume, VolumeKind};
@@ -124,7 +124,7 @@ pub(crate) fn nomad_replicas(inventory: &Inventory) -> Vec<Problem> {
 pub(crate) fn docker_replicas(inventory: &Inventory) -> Vec<Problem> {
     let check = |app: &DockerApp<'_>| {
         let (table, path) = (&app.table, app.table.path_of("replicas"));
-        let counts = table.values["containers"].as_object()?;
+        let counts = app.containers()?;
         let most = counts.values().filter_map(serde_json::Value::as_u64).max()?;
         let has_local_data =
             app.volumes().any(|(_, one)| one.kind != VolumeKind::Export && !one.is_read_only);

@@ -97,7 +97,7 @@ fn add_stop(section: &mut StatusSection, name: &str, reports: &Reports<'_>, now:
 
 /// Adds the number of healthy containers of an application with `replicas`.
 fn add_replicas(section: &mut StatusSection, app: &DockerApp<'_>, reports: &Reports<'_>) {
-    let (name, Some(wanted)) = (app.name(), app.table.values["containers"].as_object()) else { return };
+    let (name, Some(wanted)) = (app.name(), app.containers()) else { return };
     let healthy: u64 = reports.values().flatten().map(|report| report.containers).sum();
     if let Some((_, text, _)) = section.lines.last_mut() {
         text.push_str(&format!(" ({healthy} of {} containers)", app.table.values["replicas"]));

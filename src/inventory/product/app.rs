@@ -8,12 +8,15 @@ use serde_json::{Value as Json, json};
 use crate::inventory::host::Host;
 use crate::inventory::product::app_files::AppFile;
 use crate::inventory::product::postgres::objects::{PostgresInstance, PostgresUser};
+use crate::inventory::reader::Spans;
 use crate::inventory::tables::{DeclaredTable, Tables};
 use crate::inventory::value::volume::{Volume, VolumeKind, is_system_path};
 
 /// The first default `node_port`. The defaults end below the `NodePort` and ephemeral port ranges.
 const FIRST_DEFAULT_PORT: u16 = 20_000;
 const DEFAULT_PORT_COUNT: u16 = 10_000;
+/// The number of containers that the addresses of a node's slots allow.
+pub(crate) const MAX_CONTAINERS: u64 = 250;
 /// The directory of the named volumes on a Docker node.
 const VOLUMES_DIR: &str = "/var/lib/hacluster-volumes";
 
@@ -68,12 +71,17 @@ impl<'t> DockerApp<'t> {
         self.table.values["worker"] == true
     }
 
+    /// Returns the number of containers by node, if the application has `replicas`.
+    pub(crate) fn containers(&self) -> Option<&'t serde_json::Map<String, Json>> {
+        self.table.values.get("containers")?.as_object()
+    }
+
     pub(crate) fn can_run_on(&self, host: &Host) -> bool {
         host.has("docker") && (!self.is_on_nomad || host.has("nomad"))
     }
 
     pub(crate) fn runs_on(&self, host: &Host) -> bool {
-        if let Some(containers) = self.table.values["containers"].as_object() {
+        if let Some(containers) = self.containers() {
             return containers.contains_key(&host.name);
         }
         let selectors = self.table.texts("hosts");
@@ -129,6 +137,23 @@ impl<'t> DockerApp<'t> {
         }
         variables["named_volumes"] = json!(named);
         variables["read_only_volumes"] = json!(read_only);
+    }
+}
+
+/// Sets `containers` for each application on Docker nodes that has `replicas`. Earlier nodes get the remainder.
+pub(crate) fn place_replicas(tables: &mut Tables, hosts: &[Host], spans: &Spans) {
+    let place = |app: &DockerApp<'_>| {
+        spans.get(&app.table.path_of("replicas"))?;
+        let replicas = app.table.values["replicas"].as_u64()?.max(1);
+        let nodes: Vec<_> = hosts.iter().filter(|host| app.runs_on(host)).collect();
+        let share = |(index, host): (u64, &&Host)| {
+            (host.name.clone(), json!((replicas - index).div_ceil(nodes.len() as u64)))
+        };
+        Some((app.name().to_owned(), (0..replicas).zip(&nodes).map(share).collect()))
+    };
+    let placed: Vec<(String, Json)> = DockerApp::standalone(tables).iter().filter_map(place).collect();
+    for (name, containers) in placed {
+        tables.set_derived("app", &name, "containers", &containers);
     }
 }
 

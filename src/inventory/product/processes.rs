@@ -1,11 +1,8 @@
-//! The applications that are processes of another application, and the containers of each Docker node.
+//! The applications that are processes of another application.
 
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
-use super::app::DockerApp;
-use crate::inventory::host::Host;
 use crate::inventory::reader::Spans;
-use crate::inventory::tables::Tables;
 
 /// The keys that determine the image, which a process cannot override.
 pub(crate) const IMAGE_KEYS: &str =
@@ -14,8 +11,6 @@ pub(crate) const IMAGE_KEYS: &str =
 const INHERITED_KEYS: &str = "database pool local_database redis_database isolated env secrets files volumes \
     ephemeral_volumes volume_backup user entrypoint init hosts cpu cpu_limit memory start_timeout stop_timeout \
     otlp_endpoint cluster_env spread stopped";
-/// The number of containers that the addresses of a node's slots allow.
-pub(crate) const MAX_CONTAINERS: u64 = 250;
 
 /// Gives each process the values of its application, and their locations, so that an error points at the written line.
 pub(crate) fn inherit(apps: Option<&mut Json>, spans: &mut Spans) {
@@ -52,22 +47,5 @@ pub(crate) fn inherit(apps: Option<&mut Json>, spans: &mut Spans) {
                 spans.entry(name).or_insert(span);
             }
         }
-    }
-}
-
-/// Sets `containers` for each application on Docker nodes that has `replicas`. Earlier nodes get the remainder.
-pub(crate) fn place_replicas(tables: &mut Tables, hosts: &[Host], spans: &Spans) {
-    let place = |app: &DockerApp<'_>| {
-        spans.get(&app.table.path_of("replicas"))?;
-        let replicas = app.table.values["replicas"].as_u64()?.max(1);
-        let nodes: Vec<_> = hosts.iter().filter(|host| app.runs_on(host)).collect();
-        let share = |(index, host): (u64, &&Host)| {
-            (host.name.clone(), json!((replicas - index).div_ceil(nodes.len() as u64)))
-        };
-        Some((app.name().to_owned(), (0..replicas).zip(&nodes).map(share).collect()))
-    };
-    let placed: Vec<(String, Json)> = DockerApp::standalone(tables).iter().filter_map(place).collect();
-    for (name, containers) in placed {
-        tables.set_derived("app", &name, "containers", &containers);
     }
 }

@@ -61,14 +61,14 @@ impl Delivery for ImageDelivery {
         sink: &'a dyn EventSink,
     ) -> BoxFuture<'a, Result<(), String>> {
         let app = resource.item.as_deref().unwrap_or_default();
-        let (build, is_step) =
-            (self.builds.iter().find(|build| build.app == app), |step| resource.is_step("app-docker", step));
+        let build = self.builds.iter().find(|build| build.app == app);
+        let is_load = resource.is_step("app-docker", "built-image");
+        let is_recorded =
+            resource.is_step("app-docker", "release") || resource.is_step("app-docker", "migration");
         Box::pin(async move {
             match build {
-                Some(build) if is_step("built-image") => self.send(build, host, &links, sink).await,
-                _ if is_step("release") || is_step("migration") => {
-                    self.send_origin(app, build, host, &links).await
-                }
+                Some(build) if is_load => self.send(build, host, &links, sink).await,
+                _ if is_recorded => self.send_origin(app, build, host, &links).await,
                 _ => Ok(()),
             }
         })
