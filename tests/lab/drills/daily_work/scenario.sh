@@ -48,9 +48,6 @@ write_inventory() {
     cp -p "$HACLUSTER_LAB_CACHE"/id_ed25519{,.pub} .ssh
     rm -f cluster.toml secrets.toml
     hacluster init 192.168.15.10{1,2,3} --name cold --accept-new --alerts http://192.168.15.1:8080/hook
-    edit cluster.toml '^\[vip\]' '&\nedge = "192.168.15.100"'
-    printf '%s\n' '[[postgres.user]]' 'name = "web"' '[[postgres.database]]' 'name = "web"' 'owner = "web"' '[docker]' \
-        '[edge]' 'certificate = "self-signed"' 'log_requests = true' >>cluster.toml
     cp -r "$(<supply)/site" .
     cp "$HERE/Dockerfile" site/
     cp "$HERE/local.py" site/cms/settings/
@@ -58,6 +55,9 @@ write_inventory() {
     commit 'Start the site'
     printf '%s\r\n' 'export SECRET_KEY=7h$e#k9-a8s7d6f5g4h3j2k1l0' 'ALLOWED_HOSTS="web.example.org"' 'DATABASE_URL=postgres://a:b@old/c' >.env
     hacluster secrets import .env --app web >variables.toml
+    edit cluster.toml '^\[vip\]' '&\nedge = "192.168.15.100"'
+    printf '%s\n' '[[postgres.user]]' 'name = "web"' '[[postgres.database]]' 'name = "web"' 'owner = "web"' '[docker]' \
+        '[edge]' 'certificate = "self-signed"' 'log_requests = true' >>cluster.toml
     { head -9 "$HERE/app.toml" && cat variables.toml && tail -n +10 "$HERE/app.toml"; } >>cluster.toml
     (($(wc -l <"$HERE/app.toml") <= 20))
 }
