@@ -6,6 +6,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from hacluster_node.common import Failure, exit_on
 from hacluster_node.recorder.store import Json
 
 from .prometheus import query_range
@@ -29,8 +30,9 @@ def by_application(label: str, expression: str, aggregate: str = "sum") -> str:
 
 def by_container(expression: str) -> str:
     """Continues a container's line across releases, which change its colour."""
-    steady = f'label_replace({expression}, "name", "$1$2", "name", "app-(.*)[.](?:blue|green)(-[0-9]+)?")'
-    return f"max by (name, node) ({steady})"
+    copied = f'label_replace({expression}, "line", "$1", "name", "(.*)")'
+    steady = f'label_replace({copied}, "line", "$1$2", "name", "app-(.*)[.](?:blue|green)(-[0-9]+)?")'
+    return f"max by (line, node) ({steady})"
 
 
 def queries(window: int) -> list[tuple[str, str, str]]:
@@ -90,7 +92,7 @@ def main(fields: Json) -> None:
         }
         return {"title": title, "unit": unit, "series": {name: points for name, points in series.items() if points}}
 
-    with ThreadPoolExecutor(4) as pool:
+    with exit_on(Failure), ThreadPoolExecutor(4) as pool:
         graphs = list(pool.map(graph, queries(max(step, 60))))
     respond({"since": since, "until": time.time(), "step": step, "graphs": graphs})
 

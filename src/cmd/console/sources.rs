@@ -21,6 +21,8 @@ use crate::project::options::Globals;
 const CHILD_VARIABLE: &str = "_HACLUSTER_CONSOLE";
 const RECENT_GRAPHS: &str = "console --graphs=3600";
 const STATUS_INTERVAL: u32 = 3;
+/// The time for which `status` and the recent graphs have the nodes to themselves.
+const HEAD_START: Duration = Duration::from_secs(3);
 const TIMEOUT: Duration = Duration::from_mins(5);
 /// The number of commands besides `status` and the recent graphs that load the nodes at a time.
 const PARALLELISM: usize = 2;
@@ -61,6 +63,9 @@ pub(super) async fn refresh_all(cluster: &Cluster, globals: &Globals, board: &Bo
     let turns = &Semaphore::new(PARALLELISM);
     let periodic = commands(cluster).into_iter().map(|(name, interval)| async move {
         board.announce(&name, interval);
+        if name != RECENT_GRAPHS {
+            sleep(HEAD_START).await;
+        }
         loop {
             wait_for_browser(board).await;
             let turn = if name == RECENT_GRAPHS { None } else { Some(turns.acquire().await) };

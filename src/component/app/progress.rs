@@ -6,12 +6,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::exec::{Event, EventSink, Outcome};
 use crate::playbook::expand::Resource;
 
-pub(super) const TRANSFER: &str = "transfer";
+const LOAD: &str = "load";
+/// A shorter load only added a small layer or a tag, and is not shown.
+const MIN_LOAD_MILLIS: u64 = 1000;
 const MIGRATE: &str = "migrate";
 /// The playbook, the step and the phase.
 const PHASES: [(&str, &str, &str); 7] = [
     ("app-docker", "image", "pull"),
-    ("app-docker", "built-image", TRANSFER),
+    ("app-docker", "built-image", LOAD),
     ("app-docker", "migration", MIGRATE),
     ("app-docker", "release", "health"),
     ("app", "image", "pull"),
@@ -25,24 +27,14 @@ pub(crate) struct ReleaseProgress {
     is_brief: bool,
     /// The application and the phase of each of their steps, by id.
     steps: BTreeMap<String, (String, Option<&'static str>)>,
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
     /// Whether each host's current batch has a migration.
-    is_migrating: BTreeMap<String, bool>,
-    /// The time of each upload whose image is not loaded yet, by application and host.
-    uploads: BTreeMap<(String, String), u64>,
+    is_migrating: Mutex<BTreeMap<String, bool>>,
 }
 
 impl ReleaseProgress {
     pub(crate) fn new(output: Arc<dyn EventSink>, resources: &[Resource], is_brief: bool) -> Self {
         let describe = |resource: &Resource| {
-            let app = resource
-                .item
-                .as_deref()
-                .filter(|_| ["app", "app-docker", "job"].contains(&&*resource.playbook))?;
+            let app = resource.scope()?.strip_prefix("app-")?;
             let phase = PHASES.iter().find(|(playbook, step, _)| resource.is_step(playbook, step));
             Some((resource.id.to_string(), (app.to_owned(), phase.map(|(.., phase)| *phase))))
         };
@@ -50,41 +42,33 @@ impl ReleaseProgress {
             output,
             is_brief,
             steps: resources.iter().filter_map(describe).collect(),
-            state: Mutex::default(),
+            is_migrating: Mutex::default(),
         }
     }
 }
 
 impl EventSink for ReleaseProgress {
     fn event(&self, mut event: Event) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_migrating = self.is_migrating.lock().unwrap_or_else(PoisonError::into_inner);
         match &mut event {
-            Event::Phase { subject, phase: TRANSFER, host, millis } => {
-                state.uploads.insert((subject.clone(), host.clone()), *millis);
-                return;
-            }
             Event::BatchStarted { host, steps } => {
                 let is_migration = |id| self.steps.get(id).is_some_and(|(_, phase)| *phase == Some(MIGRATE));
-                state.is_migrating.insert(host.clone(), steps.iter().any(is_migration));
+                is_migrating.insert(host.clone(), steps.iter().any(is_migration));
             }
-            Event::Output { host, line } if self.is_brief && state.is_migrating.get(host) == Some(&true) => {
+            Event::Output { host, line } if self.is_brief && is_migrating.get(host) == Some(&true) => {
                 self.output.event(Event::Note { text: format!("{host} | {line}") });
             }
             Event::StepEnded { host, id, outcome, deed, millis }
                 if let Some((app, phase)) = self.steps.get(id) =>
             {
-                let upload = phase
-                    .filter(|phase| *phase == TRANSFER)
-                    .and_then(|_| state.uploads.remove(&(app.clone(), host.clone())));
                 if let Some(phase) =
-                    phase.filter(|phase| deed.is_some() && (*phase != TRANSFER || upload.is_some()))
+                    phase.filter(|phase| deed.is_some() && (*phase != LOAD || *millis >= MIN_LOAD_MILLIS))
                 {
-                    let millis = *millis + upload.unwrap_or_default();
                     self.output.event(Event::Phase {
                         subject: app.clone(),
                         phase,
                         host: host.clone(),
-                        millis,
+                        millis: *millis,
                     });
                 }
                 // The summary has the whole error with its line breaks, and lists the skipped steps.

@@ -36,7 +36,9 @@ function periodButtons(id, periods, chosen, choose) {
   return h("div.legend", Object.entries(periods).map(button));
 }
 
-const timelinePanel = (records) => [periodButtons("period", PERIODS, period, (seconds) => (period = seconds)), timelineView(records, period, 4)];
+function timelinePanel(records) {
+  return [periodButtons("period", PERIODS, period, (seconds) => (period = seconds)), timelineView(records, period, 4)];
+}
 
 function graphsPanel(records) {
   const all = Object.values(state.sources).flatMap((source) => source.records);
@@ -113,8 +115,8 @@ async function poll() {
   } catch {
     isConnected = false;
   }
-  const isLoading = isConnected && Object.values(state.sources).some((source) => !source.time && !source.error);
-  setTimeout(poll, isLoading ? 300 : 2000);
+  const isStarting = isConnected && !state.sources.status?.time && !state.sources.status?.error;
+  setTimeout(poll, isStarting ? 200 : 2000);
   show();
 }
 

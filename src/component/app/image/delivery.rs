@@ -17,7 +17,6 @@ use super::engine::{Engine, StoredImage};
 use crate::base::printed_command::HACLUSTER;
 use crate::base::shell::quote;
 use crate::component::app::operations::Application;
-use crate::component::app::progress::TRANSFER;
 use crate::exec::{Delivery, Event, EventSink, Provenance, upload_file};
 use crate::inventory::product::app::DockerApp;
 use crate::playbook::expand::Resource;
@@ -60,8 +59,12 @@ impl Delivery for ImageDelivery {
         links: Links,
         sink: &'a dyn EventSink,
     ) -> BoxFuture<'a, Result<(), String>> {
-        let app = resource.item.as_deref().unwrap_or_default();
-        let build = self.builds.iter().find(|build| build.app == app);
+        let app = resource.scope().and_then(|scope| scope.strip_prefix("app-")).unwrap_or_default();
+        // Messages name the first application with the image, and not one of its processes.
+        let own = self.builds.iter().find(|build| build.app == app);
+        let build = own.and_then(|own| {
+            self.builds.iter().find(|one| (&one.image, &one.builder) == (&own.image, &own.builder))
+        });
         let is_load = resource.is_step("app-docker", "built-image");
         let is_recorded =
             resource.is_step("app-docker", "release") || resource.is_step("app-docker", "migration");
@@ -172,7 +175,7 @@ impl ImageDelivery {
             total - shared
         );
         sink.event(Event::Note { text });
-        sink.event(phase(build, TRANSFER, host, started));
+        sink.event(phase(build, "transfer", host, started));
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 """Starts the console, and checks its graphs in Chromium against the rate of requests in the first argument.
 
-The second argument names the screenshots. Prints the seconds until the page had its first panel.
+The second argument names the screenshots. Prints the seconds until the page had its first panel, and with
+the rate 0 does nothing else.
 """
 
 import subprocess
@@ -18,9 +19,11 @@ with open_browser() as browser, subprocess.Popen(["hacluster", "console"], stdou
         started = time.monotonic()
         browser.send("url", url=console.stdout.readline().strip())
         while not browser.evaluate("!!document.querySelector('.node, .graph')"):
-            assert time.monotonic() - started < 60, browser.evaluate("document.body.textContent")
+            assert time.monotonic() - started < 30, browser.send("se/log", type="browser")
             time.sleep(0.05)
         print(f"{time.monotonic() - started:.1f}")
+        if not rate:
+            sys.exit()
         browser.wait_for("#Graphs", "Replication lag")
         browser.wait_for("#Graphs .event.info", "release of")
         legend = browser.evaluate(LEGEND)

@@ -7,7 +7,7 @@ source "$HERE/../scenario_helpers.sh"
 # The results go to descriptor 3.
 exec 3>&1 >&2
 trap 'touch stop-load; [[ -z ${TUNNELS:-} ]] || kill "${TUNNELS[@]}"' EXIT
-RATE=4
+RATE=3
 
 on() { lab enter "$1" sh -ec "cd /; $2"; }
 edit() { grep -q -e "$2" "$1" && sed -i "s|$2|$3|" "$1"; }
@@ -67,7 +67,7 @@ install() {
     hacluster apply --auto-approve --no-diff --target docker
     for node in node1 node2 node3; do on $node 'docker import - lab/wagtail:1' <"$(<supply)/wagtail.tar"; done
     succeeds apply
-    has output.log 'node. \|.* Applying wagtailcore.0001_initial.* OK'
+    has output.log 'node. \|.* Applying home.0001_initial.* OK'
     hacluster output ca_certificate >ca.crt
     eventually prints 0 'Welcome to your new Wagtail site' get
     prints 0 '7h$e#k9-a8s7d6f5g4h3j2k1l0' hacluster app exec tasks -- printenv SECRET_KEY
@@ -138,13 +138,13 @@ releases() {
     first=$(git -C site rev-parse --short=7 HEAD)
     echo 'RUN echo "no such $((6 * 7))" && false' >>site/Dockerfile
     fails hacluster app deploy web --auto-approve
-    [[ $(grep -c 'no such 42' output.log) == 1 ]] || { cat output.log && false; }
+    [[ $(grep -c '#[0-9]* [0-9.]* no such 42' output.log) == 1 ]] || { cat output.log && false; }
     git -C site checkout Dockerfile
     edit site/home/templates/home/welcome_page.html 'Welcome to your new' 'Greetings from the'
     commit 'Greet the <i>visitors</i>'
     succeeds hacluster app deploy web --auto-approve
     for step in 'build on node3' 'transfer on node1' 'migrate on node.' 'health on node1' 'health on node2'; do
-        has output.log "(web|tasks): $step took [0-9.]+ s"
+        has output.log "web: $step took [0-9.]+ s"
     done
     has output.log 'No migrations to apply'
     cat output.log
@@ -160,13 +160,17 @@ releases() {
     eventually prints 0 404 hacluster app logs web --requests --grep probe-of-the-log
 }
 
+browse() { PYTHONPATH=$HERE/../inspection /usr/bin/python3 -B "$HERE/graphs.py" "$@"; }
+
 # check_graphs NAME: keeps the load steady for longer than the graphs' window, and opens the console.
 check_graphs() {
+    local idle busy
+    idle=$(browse 0 "$1")
     start_load
-    sleep 80
-    echo "console, $1: first panel after $(PYTHONPATH=$HERE/../inspection /usr/bin/python3 -B "$HERE/graphs.py" $RATE "$1" || touch failed) s" >&3
+    sleep 70
+    busy=$(browse $RATE "$1")
     stop_load
-    [[ ! -e failed ]]
+    echo "console, $1: first panel after $idle s, and $busy s under load" >&3
 }
 graphs() { check_graphs traefik; }
 
