@@ -116,7 +116,7 @@ async fn candidates(ui: &Ui, workspace: &Workspace, args: &TunnelArgs) -> Result
     if names.is_empty() {
         return Err(Failure::new(Reason::Usage, "the inventory has no PostgreSQL cluster"));
     }
-    let (postgres, path) = (&workspace.inventory.postgres, if args.replica { "replica" } else { "leader" });
+    let (postgres, path) = (&workspace.inventory.postgres, if args.replica { "replica" } else { "primary" });
     let candidate = |target: SshTarget| {
         let address = workspace.hosts.iter().find(|host| host.name == target.name)?.address;
         let (port, check) = match &branch {

@@ -21,8 +21,9 @@ use crate::project::options::Globals;
 const CHILD_VARIABLE: &str = "_HACLUSTER_CONSOLE";
 const RECENT_GRAPHS: &str = "console --graphs=3600";
 const STATUS_INTERVAL: u32 = 3;
-/// The time for which `status` and the recent graphs have the nodes to themselves.
-const HEAD_START: Duration = Duration::from_secs(3);
+/// The recent graphs start first, because they are the quickest. `status` and then the other commands follow.
+const GRAPHS_HEAD_START: Duration = Duration::from_millis(800);
+const HEAD_START: Duration = Duration::from_secs(4);
 const TIMEOUT: Duration = Duration::from_mins(5);
 /// The number of commands besides `status` and the recent graphs that load the nodes at a time.
 const PARALLELISM: usize = 2;
@@ -78,6 +79,9 @@ pub(super) async fn refresh_all(cluster: &Cluster, globals: &Globals, board: &Bo
     });
     let status = async {
         board.announce("status", STATUS_INTERVAL);
+        if cluster.inventory.is_monitored() {
+            sleep(GRAPHS_HEAD_START).await;
+        }
         loop {
             wait_for_browser(board).await;
             if let Err(error) = watch_status(cluster, globals, board).await {

@@ -117,6 +117,7 @@ fn orphan_action(
         return OrphanAction::Keep(format!("{why}; {}", destroy_hint(desired)));
     }
     match &entry.kind {
+        Kind::File(file) if file.keep => OrphanAction::Forget("the node still needs this file".to_owned()),
         Kind::Directory(d) if desired.resources_on(host).any(|r| is_under_directory(&r.kind, &d.path)) => {
             OrphanAction::Forget("other steps still use this resource".to_owned())
         }

@@ -250,11 +250,13 @@ impl Kind {
     /// secrets.
     pub fn removal_record(&self) -> Option<Value> {
         match self {
-            Self::File(file) if file.keep => None,
             Self::File(file) => {
                 let mut record = json!({ "path": file.path, "owner": file.owner, "group": file.group });
                 if let Some(command) = &file.on_remove {
                     record["on_remove"] = json!(command);
+                }
+                if file.keep {
+                    record["keep"] = json!(true);
                 }
                 Some(json!({ "file": record }))
             }

@@ -16,6 +16,8 @@ rate, name = float(sys.argv[1]), sys.argv[2]
 
 with open_browser() as browser, subprocess.Popen(["hacluster", "console"], stdout=subprocess.PIPE, text=True) as console:
     try:
+        # A new browser keeps the machine busy for a moment.
+        time.sleep(5)
         started = time.monotonic()
         browser.send("url", url=console.stdout.readline().strip())
         while not browser.evaluate("!!document.querySelector('.node, .graph')"):

@@ -17,7 +17,7 @@ has() { grep -qE -e "$2" "$1" || { cat "$1" && echo "missing: $2" && return 1; }
 fails() { ! "$@" >output.log 2>&1; }
 succeeds() { "$@" >output.log 2>&1 || { cat output.log && return 1; }; }
 commit() { git -C site add . && git -C site -c user.name=Ann -c user.email=ann@example.org commit -qm "$1"; }
-primary() { hacluster --json status | jq -r '.members[] | select(.role == "leader" and .healthy).host' || :; }
+primary() { hacluster --json status | jq -r '.members[]? | select(.role == "leader" and .healthy).host' || :; }
 
 start_load() {
     rm -f stop-load
@@ -211,7 +211,7 @@ publish() { for node in "${@:2}"; do on "$node" "set -- $1; $(<"$HERE/../patch/p
 run_window() {
     local entry
     rm -f notifications
-    entry=$(hacluster --json patch timer --window "$(date '+%a %H:%M')-$(date -d '1 hour' +%H:%M)" --notify 'cat >>notifications' | jq -r .entry)
+    entry=$(hacluster --json patch timer --window "$(date '+%a %H:%M')-$(date -d '1 hour' +%H:%M)" --notify 'cat >>notifications' | jq -r ".entry // empty")
     has notifications 'test message'
     : >notifications
     entry=$(cut -d' ' -f6- <<<"$entry")
