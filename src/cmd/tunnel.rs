@@ -116,7 +116,13 @@ async fn candidates(ui: &Ui, workspace: &Workspace, args: &TunnelArgs) -> Result
     if names.is_empty() {
         return Err(Failure::new(Reason::Usage, "the inventory has no PostgreSQL cluster"));
     }
-    let (postgres, path) = (&workspace.inventory.postgres, if args.replica { "replica" } else { "primary" });
+    let postgres = &workspace.inventory.postgres;
+    // Patroni reports a primary before its promotion has ended.
+    let (path, in_recovery) = if args.replica { ("replica", 't') } else { ("primary", 'f') };
+    let role = format!(
+        "[ \"$(runuser -u postgres -- psql -XAtp {} -c 'select pg_is_in_recovery()')\" = {in_recovery} ]",
+        postgres.port
+    );
     let candidate = |target: SshTarget| {
         let address = workspace.hosts.iter().find(|host| host.name == target.name)?.address;
         let (port, check) = match &branch {
@@ -125,7 +131,7 @@ async fn candidates(ui: &Ui, workspace: &Workspace, args: &TunnelArgs) -> Result
             None => (
                 postgres.port,
                 format!(
-                    "curl -qfs -m 3 --noproxy '*' --cacert /etc/patroni/tls/ca.crt https://{address}:{}/{path}",
+                    "curl -qfs -m 3 --noproxy '*' --cacert /etc/patroni/tls/ca.crt https://{address}:{}/{path} && {role}",
                     postgres.rest_port
                 ),
             ),

@@ -155,7 +155,8 @@ impl<'a> GraphBuilder<'a> {
                 && removal_rank(kind) <= SERVICES
                 && kind.manage().implicit_prerequisites().iter().any(|(needed, _)| *needed == label)
         };
-        let is_file_like = matches!(kind, Kind::File(_) | Kind::Link(_) | Kind::Certificate(_));
+        let is_file_like =
+            matches!(kind, Kind::File(_) | Kind::Link(_) | Kind::Certificate(_) | Kind::Download(_));
         let configured = self
             .notified_units(resource)
             .iter()

@@ -294,10 +294,10 @@ milliseconds() {
 }
 
 time_commands() {
-    local start=${EPOCHREALTIME/./}
+    local line start=${EPOCHREALTIME/./}
     coproc hacluster --json tunnel --port 0
     TUNNELS=("$COPROC_PID")
-    head -1 <&"${COPROC[0]}" | jq -e .port >/dev/null
+    until read -r line <&"${COPROC[0]}" && [[ $line == *\"port\"* ]]; do [[ -n $line ]]; done
     echo -n "ms with $1: tunnel $(((${EPOCHREALTIME/./} - start) / 1000)), "
     kill "${TUNNELS[@]}"
     unset TUNNELS
