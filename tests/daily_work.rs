@@ -83,11 +83,10 @@ fn an_imported_file_keeps_its_values_and_prints_no_secret() {
     SMTP = "secret://web-smtp"
     URL = "https://example.org/a"
     "#);
-    apps(&output.out);
+    assert!(apps(&output.out).is_array() && import(text, &[]).code == 0);
     let stored =
         |name: &str| project.run(&["secrets", "get", &format!("web-{name}")]).out.trim_end().to_owned();
     assert_eq!(["secret-key", "quoted-password", "pem"].map(stored), ["a$b$$c#d", "x${HOST}", "one\ntwo"]);
-    assert_eq!(import(text, &[]).code, 0);
     for (text, message) in [
         ("A_TOKEN=first\nSECRET_KEY=hunter2", "--overwrite"),
         ("A=1\nA_TOKEN=\"hunter2", ".env:2"),

@@ -100,7 +100,7 @@ table! {
         host_keys: HostKeys = HostKeys::Strict;
         /// restrict sshd on the nodes to the algorithms in ssh-audit's policy for their operating system
         hardened: bool = false;
-        /// the only public keys that may log in as `user`, each as a line of authorized_keys; by default that file is left unchanged
+        /// the only public keys that may log in as `user`, each as a line of `authorized_keys`; by default that file is left unchanged
         operator_keys: Vec<SshPublicKey>;
         /// use keys from the SSH agent
         agent: bool = true;

@@ -27,7 +27,7 @@ pub(in crate::cmd) fn describe(args: &TimerArgs) -> Result<Timer<'_>, Failure> {
         arguments,
         action: ("check", format!("every {}", pluralize(args.every as usize, "minute"))),
         cron: cron_interval(args.every),
-        timer_settings: format!("OnBootSec=5min\nOnUnitActiveSec={}min\n", args.every),
+        trigger: format!("OnBootSec=5min\nOnUnitActiveSec={}min\n", args.every),
         service_settings: "TimeoutStartSec=10min\nEnvironment=XDG_STATE_HOME=/var/lib/hacluster-drift\nStateDirectory=hacluster-drift\n",
         // The interval counts from the last start of the service.
         starts_now: true,

@@ -26,7 +26,7 @@ pub(super) fn install_timer(ui: &Ui, globals: &Globals, args: &PatchTimerArgs) -
         arguments: ["patch", "--auto-approve", "--window", &window].map(str::to_owned).into(),
         action: ("install", format!("updates every {window}")),
         cron: (args.window.cron_fields(), String::new()),
-        timer_settings: format!("OnCalendar={}\n", args.window.calendar_event()),
+        trigger: format!("OnCalendar={}\n", args.window.calendar_event()),
         service_settings: "",
         starts_now: false,
         notify: Some(&args.notify),

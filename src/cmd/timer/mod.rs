@@ -35,7 +35,7 @@ pub(super) struct Timer<'a> {
     /// The time fields of the crontab entry, and a shell condition that precedes the command.
     pub cron: (String, String),
     /// The settings of the timer and of the service, each with its line break.
-    pub timer_settings: String,
+    pub trigger: String,
     pub service_settings: &'static str,
     /// Whether the first run starts now.
     pub starts_now: bool,
@@ -65,7 +65,7 @@ impl Timer<'_> {
             }
             (Some(_), None) => {}
             (None, _) => {
-                ui.note("No alerts will be sent. To get them, run this again with --notify COMMAND.")
+                ui.note("No alerts will be sent. To get them, run this again with --notify COMMAND.");
             }
         }
         Ok(Exit::Clean)
@@ -190,7 +190,7 @@ fn install_units(ui: &Ui, cluster: &str, job: &Job, timer: &Timer<'_>) -> Result
 /// The service has no sandbox, because mail programs need setuid and a writable spool. They also deliver from a
 /// background process, which the default `KillMode` would kill when the command ends.
 fn unit_files(cluster: &str, job: &Job, timer: &Timer<'_>) -> [String; 2] {
-    let Timer { name, title, timer_settings, service_settings, .. } = timer;
+    let Timer { name, title, trigger, service_settings, .. } = timer;
     let head = format!(
         "# Written by the command \"hacluster {} timer\".\n[Unit]\nDescription=hacluster {title} of {cluster}\n",
         timer.arguments[0]
@@ -201,10 +201,7 @@ fn unit_files(cluster: &str, job: &Job, timer: &Timer<'_>) -> [String; 2] {
          SyslogIdentifier=hacluster-{name}-{cluster}\n{service_settings}",
         quote_for_systemd(&job.script())
     );
-    [
-        service,
-        format!("{head}\n[Timer]\n{timer_settings}AccuracySec=5s\n\n[Install]\nWantedBy=timers.target\n"),
-    ]
+    [service, format!("{head}\n[Timer]\n{trigger}AccuracySec=5s\n\n[Install]\nWantedBy=timers.target\n")]
 }
 
 fn quote_for_systemd(text: &str) -> String {

@@ -74,7 +74,7 @@ impl EventSink for ReleaseProgress {
                 // The summary has the whole error with its line breaks, and lists the skipped steps.
                 match outcome {
                     Outcome::Failed { why } if self.is_brief => {
-                        *why = why.lines().last().unwrap_or_default().to_owned()
+                        *why = why.lines().last().unwrap_or_default().to_owned();
                     }
                     Outcome::Skipped { .. } if self.is_brief => *outcome = Outcome::Unchanged,
                     _ => {}

@@ -10,11 +10,16 @@ import time
 
 from chromium import open_browser
 
-LEGEND = """Object.fromEntries([...document.querySelectorAll('.graph')].map((graph) => [graph.querySelector('b').textContent,
-    Object.fromEntries([...graph.querySelectorAll('.key')].map((key) => [key.firstChild.data.trim(), key.lastChild.textContent]))]))"""
+LEGEND = """Object.fromEntries([...document.querySelectorAll('.graph')].map((graph) => [
+    graph.querySelector('b').textContent,
+    Object.fromEntries([...graph.querySelectorAll('.key')].map((key) => [
+        key.firstChild.data.trim(), key.lastChild.textContent]))]))"""
 rate, name = float(sys.argv[1]), sys.argv[2]
 
-with open_browser() as browser, subprocess.Popen(["hacluster", "console"], stdout=subprocess.PIPE, text=True) as console:
+with (
+    open_browser() as browser,
+    subprocess.Popen(["hacluster", "console"], stdout=subprocess.PIPE, text=True) as console,
+):
     try:
         # A new browser keeps the machine busy for a moment.
         time.sleep(5)
