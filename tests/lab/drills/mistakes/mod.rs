@@ -26,7 +26,8 @@ pub const DRILLS: &[Drill] = &[
         name: "mistakes-large",
         cases: &[],
         tier: Tier::Soak,
-        start_state: StartState::Fresh,
+        // These hosts have their disks on a volume, because the database does not fit into memory.
+        start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "no write is lost; reports the times of a branch and an undo under load, at 1 GB and 10 GB",
         run: |stage| {
