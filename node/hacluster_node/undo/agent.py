@@ -5,6 +5,7 @@ One member reads a transaction's rows into a file, which hacluster relays to the
 
 import base64
 import json
+import subprocess
 import sys
 import tempfile
 import zlib
@@ -48,6 +49,7 @@ def connect_by_oid(connect: Any, oid: int) -> Any:
 class UndoAgent(BranchAgent):
     batches: Generator[list[Transaction], None, None] | None = None
     script: Iterator[str] | None = None
+    deletion: subprocess.Popen[bytes] | None = None
     reversal: Reversal
 
     @cached_property
@@ -80,8 +82,9 @@ class UndoAgent(BranchAgent):
         reader = ChangeReader(transaction, lambda: connect_by_oid(server.connect, database), server.work)
         changes = reader.read(Stepper(server.feed, wal, server.connect, server.check, self.progress), self.file)
         self.file.seek(0)
-        server.close()
-        self.server = None
+        # Deleting the instance takes seconds, in which the primary can already restore the rows.
+        self.deletion, self.server = subprocess.Popen(["systemctl", "--quiet", "stop", server.slot.unit]), None
+        server.detach()
         return changes | {"database": database, "source": source}
 
     def read_piece(self) -> str | None:
@@ -117,6 +120,8 @@ class UndoAgent(BranchAgent):
     def clean_up(self, is_connected: bool) -> str | None:
         if self.batches:
             self.batches.close()
+        if self.deletion:
+            self.deletion.wait()
         return super().clean_up(is_connected)
 
 

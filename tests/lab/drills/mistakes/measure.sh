@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2016
 # Times a branch and an undo on two members under load. The accounts have a fill factor of 10, which reaches the size sooner.
 
-ROWS_PER_GB=600000
+ROWS_PER_GB=490000
 
 install_pair() {
     init 192.168.15.10{1,2}
@@ -63,7 +63,7 @@ measure() {
     start_load $rows
     timed_round "$size from the backup"
     replica=$([[ $LOADED == node1 ]] && echo node2 || echo node1)
-    printf '\n[branches]\nhosts = ["%s"]\nsize = "%sGB"\n' "$replica" $(($1 + 4)) >>new/cluster.toml
+    printf '\n[branches]\nhosts = ["%s"]\nsize = "%sGB"\n' "$replica" $((2 * $1 + 3)) >>new/cluster.toml
     apply
     HACLUSTER_LAB_SLOWER=5 eventually has_base_copy
     for round in 1 2 3; do timed_round "$size, round $round"; done
