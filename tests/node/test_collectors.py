@@ -83,6 +83,23 @@ class Kubernetes(unittest.TestCase):
             text = kubernetes_metrics({"items": items}, {"items": statuses})
             self.assertIn(f"ingress_announcers{{}} {expected}.0", text)
 
+    def test_a_server_exports_the_usage_of_its_own_pods(self) -> None:
+        sampled = {
+            "podRef": {"namespace": "shop", "name": "web"},
+            "cpu": {"time": "1970-01-01T00:01:00Z", "usageCoreNanoSeconds": 2_500_000_000},
+            "memory": {"workingSetBytes": 4096},
+        }
+        nodes = [item("Node", "", name, conditions=ready(True)) for name in ("n1", "n2")]
+        text = kubernetes_metrics({"items": nodes}, {"pods": [sampled, {"podRef": {"namespace": "a", "name": "new"}}]})
+        self.assertEqual(
+            [line for line in text.splitlines() if "_container_" in line],
+            [
+                'hacluster_container_memory_bytes{name="shop/web",pod_node="n2"} 4096.0',
+                'hacluster_container_cpu_seconds_total{name="shop/web",pod_node="n2"} 2.5',
+                'hacluster_container_sample_timestamp_seconds{name="shop/web",pod_node="n2"} 60.0',
+            ],
+        )
+
     def test_the_expiry_of_the_certificate_is_exported(self) -> None:
         items = [item("Deployment", "ingress", "traefik"), item("Deployment", "cert-manager", "cert-manager")]
         text = kubernetes_metrics({"items": items}, {"status": {"notAfter": "1970-01-02T00:00:00Z"}})

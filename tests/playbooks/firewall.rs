@@ -14,7 +14,7 @@ fn rules(cluster: &Cluster, host: &str) -> String {
 fn node_rules_match_the_snapshot() {
     insta::assert_snapshot!(rules(&Cluster::lab(), "node2"), @r#"
     # Managed by hacluster. Incoming traffic is dropped unless a rule below accepts it.
-    # Forwarded traffic and the tables of other programs, such as Docker and K3s, are not affected.
+    # The tables of other programs, such as Docker and K3s, are not changed.
     add table inet hacluster
     delete table inet hacluster
 

@@ -1,4 +1,4 @@
-"""Prints the state of Kubernetes objects, and the metrics of the ingress and tunnel pods.
+"""Prints the state of Kubernetes objects, the memory and CPU time of pods, and the metrics of the ingress and tunnel.
 
 NODE is the name of this node.
 """
@@ -68,6 +68,20 @@ def emit_pod_metrics(pod: Object) -> None:
             print(sample[1] + "{" + f'pod="{name}",{sample[2] or ""}' + "}", sample[3])
 
 
+def emit_usage(node: str) -> None:
+    """Prints the memory and the CPU time of a node's pods, under the names of the metrics of Docker containers."""
+    summary = kubectl("get", "--raw", f"/api/v1/nodes/{node}/proxy/stats/summary?only_cpu_and_memory=true", timeout=5)
+    for pod in json.loads(summary or "{}").get("pods") or []:
+        labels = {"name": "{namespace}/{name}".format_map(pod["podRef"]), "pod_node": node}
+        # A new pod has no sample yet.
+        if used := pod.get("memory", {}).get("workingSetBytes"):
+            emit("hacluster_container_memory_bytes", used, **labels)
+        if nanoseconds := pod.get("cpu", {}).get("usageCoreNanoSeconds"):
+            emit("hacluster_container_cpu_seconds_total", nanoseconds / 1e9, **labels)
+            sampled_at = datetime.fromisoformat(pod["cpu"]["time"]).timestamp()
+            emit("hacluster_container_sample_timestamp_seconds", sampled_at, **labels)
+
+
 def emit_announcers(items: list[Object]) -> None:
     """Counts the nodes that announce the ingress VIP. MetalLB's status outlives a dead node or speaker."""
     text = kubectl("get", "--raw", ANNOUNCERS, timeout=5)
@@ -113,6 +127,9 @@ def main() -> None:
     nodes = own_nodes(items)
     for item in items:
         emit_object(item)
+        if item["kind"] == "Node" and is_ready(item) and (name := item["metadata"]["name"]) in nodes:
+            with check(f"usage of {name}"):
+                emit_usage(name)
         is_scraped = item["kind"] == "Pod" and item["metadata"]["namespace"] in POD_METRICS
         if is_scraped and is_ready(item) and item["spec"]["nodeName"] in nodes:
             with check(f"metrics of {item['metadata']['name']}"):

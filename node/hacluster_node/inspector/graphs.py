@@ -15,6 +15,8 @@ from .response import respond
 POINTS = 120
 # The services of the edge and of the Kubernetes ingress. The groups hold the name.
 SERVICE = "(?:app|route)-([a-z0-9-]+)(?:_unchecked)?(?:@file)?|(.*)-[^-]+@kubernetes"
+# The characters of the suffixes that Kubernetes appends to the names of pods.
+GENERATED = "[bcdfghj-np-tv-xz24-9]"
 ONLY_NAMED = "unless on (name) vector(0)"
 MIB = 1 << 20
 
@@ -29,10 +31,15 @@ def by_application(label: str, expression: str, aggregate: str = "sum") -> str:
 
 
 def by_container(expression: str) -> str:
-    """Continues a container's line across releases, which change its colour."""
-    copied = f'label_replace({expression}, "line", "$1", "name", "(.*)")'
-    steady = f'label_replace({copied}, "line", "$1$2", "name", "app-(.*)[.](?:blue|green)(-[0-9]+)?")'
-    return f"max by (line, node) ({steady})"
+    """Continues a line across releases, which change a container's colour and a pod's suffix."""
+    for target, replacement, source, pattern in (
+        ("line", "$1", "name", "(.*)"),
+        ("line", "$1$2", "name", "app-(.*)[.](?:blue|green)(-[0-9]+)?"),
+        ("line", "$1", "name", f"(.*/.*?)(?:-{GENERATED}{{6,10}})?-{GENERATED}{{5}}"),
+        ("node", "$1", "pod_node", "(.+)"),
+    ):
+        expression = f'label_replace({expression}, "{target}", "{replacement}", "{source}", "{pattern}")'
+    return f"max by (line, node) ({expression})"
 
 
 def queries(window: int) -> list[tuple[str, str, str]]:

@@ -30,7 +30,7 @@ table! {
         service_cidr: Cidr = network_16(10, 43);
         /// cluster DNS domain
         domain: DnsName = "cluster.local".into();
-        /// packaged K3s components to disable: "coredns", "servicelb", "traefik", "local-storage", "metrics-server" or "runtimes"; `["servicelb"]` by default
+        /// packaged K3s components to disable: "coredns", "servicelb", "traefik", "local-storage", "metrics-server" or "runtimes"
         disable: Vec<Word> = vec!["servicelb".into()];
         /// additional names and addresses (SANs) for the API server certificate
         tls_san: Vec<DnsName>;
@@ -46,6 +46,8 @@ table! {
         pin_images: bool = true;
         /// apply the CIS benchmark settings that K3s does not enable by default
         hardened: bool = false;
+        /// deny pods access to the metadata service of a cloud provider; needs the firewall
+        block_metadata: bool = true;
         /// memory reserved for the system on each node; PostgreSQL's buffers are reserved in addition
         reserved_memory: Capacity = "1gb".into();
         /// upstream DNS servers for pods; defaults to those of the node

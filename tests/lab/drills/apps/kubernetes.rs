@@ -4,13 +4,14 @@ use super::releases::{change_tag, check_release, expect_failed_apply};
 use super::site::{Site, apply, trust};
 use super::{check_first_apply, faults, operations};
 use crate::command::{Result, ensure, wait_for};
-use crate::lab::{NODES, seconds};
+use crate::lab::{NODES, address, seconds};
 use crate::page::DocPage;
 use crate::stage::Stage;
 use crate::{kubernetes, private_registry};
 
 const THREE_NODES: Site = Site {
     file: "inventories/three-nodes.toml",
+    release: None,
     network: "192.168.30",
     node_names: NODES,
     owner: "deploy",
@@ -120,6 +121,40 @@ fn check_pause(stage: &mut Stage) -> Result {
     THREE_NODES.wait_for_page(stage, "/", "1.1").map(drop)
 }
 
+/// Checks that the console draws the memory and the CPU use of the application's pods on each node.
+fn check_graphs(stage: &mut Stage) -> Result {
+    wait_for("the graphs of the pods", seconds(180), seconds(10), || {
+        let output = stage.expect(0, &["--json", "console", "--graphs=600"])?.stdout;
+        let record: serde_json::Value =
+            serde_json::from_str(output.lines().last().unwrap_or_default()).map_err(|e| e.to_string())?;
+        let graphs = record["data"]["graphs"].as_array().ok_or("no graphs")?;
+        for (title, range) in [("Container memory", 0.1..200.0), ("Container CPU", 0.0..200.0)] {
+            let series = &graphs.iter().find(|graph| graph["title"] == title).ok_or(title)?["series"];
+            for node in NODES {
+                let value = series[format!("app/app on {node}")][0][1].as_f64();
+                ensure!(value.is_some_and(|value| range.contains(&value)), "{title} on {node}: {series}");
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Checks that a pod cannot open a link-local address that its node can. The NAS's sshd serves that address.
+fn check_link_local_is_blocked(stage: &Stage) -> Result {
+    stage.lab.sh("nas", "ip address add 169.254.7.7/32 dev host0")?;
+    stage.lab.sh("node1", &format!("ip route add 169.254.7.7 via {}", address("nas")))?;
+    let connect = |target: &str| format!("timeout 5 bash -c 'exec 3<>/dev/tcp/{target}/22'");
+    let in_pod = |target: &str| {
+        let pid = "$(ls /proc/[0-9]*/root/etc/api.conf | head -n 1 | cut -d/ -f3)";
+        stage.lab.try_sh("node1", seconds(20), &format!("nsenter -n -t {pid} {}", connect(target)))
+    };
+    stage.lab.sh("node1", &connect("169.254.7.7"))?;
+    in_pod(address("nas"))?.ok()?;
+    let refused = in_pod("169.254.7.7")?;
+    ensure!(refused.stderr.contains("Connection refused"), "{}", refused.describe());
+    stage.lab.sh("node1", "ip route del 169.254.7.7").map(drop)
+}
+
 pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     let site = &THREE_NODES;
     prepare(stage)?;
@@ -143,6 +178,8 @@ pub(super) fn three_nodes(stage: &mut Stage) -> Result<String> {
     })?;
     site.wait_for_page(stage, "/", "1.1")?;
     apply(stage)?;
+    check_graphs(stage)?;
+    check_link_local_is_blocked(stage)?;
     check_pause(stage)?;
     check_spreading(stage)?;
     check_stalled_ingress_stays_ready(stage)?;

@@ -40,6 +40,7 @@ workloads() {
     local node
     eventually has_event worker
     patiently has_event job
+    patiently prints 0 succeeded hacluster app list
     prints 0 '1.0 web-' hacluster exec --app worker -- wget -qO- http://web.web.svc.cluster.local
     prints 0 'Read-only file system' hacluster exec --app worker -- sh -c '! touch /uploads/file'
     hacluster exec --app web -- touch /uploads/file
