@@ -59,24 +59,27 @@ fn render_command(command: &Command, parent: &str, heading: &str) -> String {
     section
 }
 
-/// Renders an argument as a list item on one line.
+/// Renders an argument as a list item on one line, followed by an item for each value that has a description.
 fn render_argument(arg: &Arg) -> String {
     let short = arg.get_short().map_or_default(|letter| format!("`-{letter}`, "));
     let help = sentences(arg.get_long_help().or(arg.get_help())).replace("\n\n", " ");
     let aliases = arg.get_visible_aliases().unwrap_or_default();
     let mut item = format!("- {short}`{arg}`: {help}");
     item.push_str(&labelled_list("Alias", aliases.iter().map(|alias| format!("--{alias}"))));
+    let mut described = String::new();
     if arg.get_action().takes_values() {
-        let values = arg.get_possible_values();
-        let values = values.iter().filter(|value| !value.is_hide_set());
-        item.push_str(&labelled_list("Values", values.map(|value| value.get_name().to_owned())));
+        let mut values = arg.get_possible_values();
+        values.retain(|value| !value.is_hide_set());
+        for value in values.extract_if(.., |value| value.get_help().is_some()) {
+            described += &format!("  - `{}`: {}\n", value.get_name(), sentences(value.get_help()));
+        }
+        item.push_str(&labelled_list("Values", values.iter().map(|value| value.get_name().to_owned())));
         let defaults = arg.get_default_values().iter();
         item.push_str(&labelled_list("Default", defaults.map(|value| value.to_string_lossy().into_owned())));
     }
     let variable = arg.get_env().map(|name| name.to_string_lossy().into_owned());
     item.push_str(&labelled_list("Environment", variable.into_iter()));
-    item.push('\n');
-    item
+    format!("{item}\n{described}")
 }
 
 /// Formats `items` as code after `label`, or returns an empty string if there are none.

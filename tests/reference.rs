@@ -28,7 +28,7 @@ fn render_row(schema: &Schema, table: &str, key: &Key) -> String {
         None if key.required => "required".to_owned(),
         None => String::new(),
     };
-    format!("| `{}` | {} | {} | {default} |\n", key.name, escape_cell(key.doc), escape_cell(key.expects))
+    format!("| `{}` | {} | {} | {default} |\n", key.name, escape_cell(key.doc), escape_cell(&key.full_type()))
 }
 
 fn render_page() -> String {
@@ -71,6 +71,24 @@ pub(crate) fn assert_page_is_current(name: &str, page: &str) {
 #[test]
 fn the_reference_page_is_up_to_date() {
     assert_page_is_current("reference/cluster-toml.md", &render_page());
+}
+
+#[test]
+fn every_shown_default_is_valid_and_every_list_has_an_element_type() {
+    let schema = Catalog::built_in().schema();
+    for (table, keys) in schema.tables().filter(|(table, _)| !table.is_empty()) {
+        for key in keys {
+            let path = format!("{table}.{}", key.name);
+            assert!(schema.default_of(&path).is_none_or(|default| (key.accepts)(&default)), "{path}");
+            assert_ne!(key.full_type(), "a list", "{path}");
+        }
+    }
+    for (path, default) in
+        [("redis.enabled", "true"), ("postgres.user.login", "true"), ("k3s.disable", r#"["servicelb"]"#)]
+    {
+        assert_eq!(schema.default_of(path).as_deref(), Some(default), "{path}");
+    }
+    assert_eq!(schema.default_of("node.address"), None);
 }
 
 #[test]

@@ -17,7 +17,7 @@ use crate::base::problem::Problem;
 use crate::inventory::alias::Aliases;
 use crate::inventory::product::defaults::DERIVED_DEFAULTS;
 use crate::inventory::product::port_map::PORT_MAP;
-use crate::inventory::product::tables::{BuiltIn, TABLES};
+use crate::inventory::product::tables::{BuiltIn, TABLES, table_defaults};
 
 #[derive(Debug)]
 pub struct Catalog {
@@ -178,6 +178,7 @@ fn schema(components: &[Declaration]) -> Schema {
     let table = |component: &Declaration| Key {
         name: component.name,
         expects: if component.repeatable { "a list" } else { "a table" },
+        element: None,
         doc: component.title,
         required: false,
         accepts: |_| false,
@@ -185,13 +186,13 @@ fn schema(components: &[Declaration]) -> Schema {
     let root: Vec<Key> = BuiltIn::KEYS.iter().copied().chain(components.iter().map(table)).collect();
     let root: (&str, &'static [Key]) = ("", root.leak());
     let own = components.iter().map(|component| (component.name, component.keys));
-    // Serialising the built-in tables cannot fail.
-    let mut defaults = serde_json::to_value(BuiltIn::defaults()).unwrap_or_default();
+    let mut defaults: Map<String, Json> = table_defaults().collect();
     for component in components {
         let values =
             component.settings.iter().map(|setting| (setting.key.name.to_owned(), setting.default.clone()));
-        defaults[component.name] = values.collect::<Map<String, Json>>().into();
+        defaults.insert(component.name.to_owned(), values.collect::<Map<String, Json>>().into());
     }
+    let mut defaults = Json::from(defaults);
     for (table, key) in DERIVED_DEFAULTS.iter().filter_map(|(path, _)| path.split_once('.')) {
         defaults[table][key] = Json::Null;
     }

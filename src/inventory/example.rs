@@ -23,7 +23,7 @@ fn documented(key: &Key) -> Option<&'static str> {
 
 /// Returns the example in the description of `key`, or else its default, in TOML syntax.
 fn of_key(schema: &Schema, table: &str, key: &Key) -> Option<String> {
-    let default = schema.default_of(&format!("{table}.{}", key.name)).filter(|_| !key.required);
+    let default = schema.default_of(&format!("{table}.{}", key.name));
     documented(key).map(str::to_owned).into_iter().chain(default).find(|value| (key.accepts)(value))
 }
 

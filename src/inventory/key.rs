@@ -6,6 +6,8 @@ pub struct Key {
     pub name: &'static str,
     /// A noun phrase that describes the type, such as "a list".
     pub expects: &'static str,
+    /// The type of the items of a list, or of the values of a table with free keys.
+    pub element: Option<&'static str>,
     pub doc: &'static str,
     pub required: bool,
     /// Returns true if the key accepts a value given in TOML syntax.
@@ -13,6 +15,15 @@ pub struct Key {
 }
 
 impl Key {
+    /// Describes the type together with that of its elements.
+    pub fn full_type(&self) -> String {
+        match self.element {
+            Some(item) if self.expects == "a list" => format!("a list; each item is {item}"),
+            Some(value) => format!("{}; each value is {value}", self.expects),
+            None => self.expects.to_owned(),
+        }
+    }
+
     /// Returns the first clause of the description.
     pub(super) fn summary(&self) -> &'static str {
         self.doc.split(';').next().unwrap_or(self.doc)

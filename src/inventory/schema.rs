@@ -10,6 +10,7 @@ use super::key::{Key, without_indices};
 pub struct Schema {
     /// The keys of each table. The top level has the empty name.
     pub(super) tables: Vec<(&'static str, &'static [Key])>,
+    /// The default values by the path of the table and the name of the key.
     pub(super) defaults: Value,
 }
 
@@ -54,9 +55,15 @@ impl Schema {
         if self.lists().any(|list| list == table) { format!("[[{table}]]") } else { format!("[{table}]") }
     }
 
-    /// Returns the default of a key in TOML syntax, if the default is a fixed, non-empty scalar.
+    /// Returns the default of a key in a table that is present, in TOML syntax, if it is fixed and not empty.
     pub fn default_of(&self, path: &str) -> Option<String> {
-        match self.defaults.pointer(&format!("/{}", path.replace('.', "/")))? {
+        let (table, name) = path.rsplit_once('.')?;
+        self.keys(table).iter().find(|key| key.name == name && !key.required)?;
+        match &self.defaults[table][name] {
+            Value::Bool(_) if name == "enabled" => Some(true.to_string()),
+            Value::Array(items) if items.first().is_some_and(Value::is_string) => {
+                Some(format!("[{}]", items.iter().map(Value::to_string).collect::<Vec<_>>().join(", ")))
+            }
             Value::String(text) if !text.is_empty() => Some(format!("{text:?}")),
             value @ (Value::Number(_) | Value::Bool(_)) => Some(value.to_string()),
             _ => None,

@@ -64,6 +64,7 @@ macro_rules! table {
                 $crate::inventory::key::Key {
                     name: $crate::inventory::table::unraw(stringify!($key)),
                     expects: <$type as $crate::inventory::value::Value>::EXPECTS,
+                    element: <$type as $crate::inventory::value::Value>::ELEMENT,
                     doc: concat!($($doc),+).trim_ascii_start(),
                     required: $crate::inventory::table::required!($type $(, $default)?),
                     accepts: $crate::inventory::value::accepts::<$type>,

@@ -48,7 +48,7 @@ pub(crate) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> R
             (None, true) => "; required".to_owned(),
             (None, false) => String::new(),
         };
-        ui.print(&format!("{path}: {}\n  expects {}{default}\n", key.doc, key.expects))?;
+        ui.print(&format!("{path}: {}\n  expects {}{default}\n", key.doc, key.full_type()))?;
     }
     // The key reference must also work if the inventory is missing or invalid.
     if table.is_some()

@@ -31,6 +31,7 @@ use crate::inventory::value::{Value, accepts, tried};
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Form {
     pub(super) expects: &'static str,
+    pub(super) element: Option<&'static str>,
     pub(super) accepts: fn(&str) -> bool,
     pub(super) read: fn(Node<'_, '_>, &str, &mut Reader) -> Option<Json>,
 }
@@ -52,7 +53,7 @@ pub(super) struct Type {
 }
 
 pub(super) const fn form<T: Value + Serialize>() -> Form {
-    Form { expects: T::EXPECTS, accepts: accepts::<T>, read: json::<T> }
+    Form { expects: T::EXPECTS, element: T::ELEMENT, accepts: accepts::<T>, read: json::<T> }
 }
 
 const fn named<T: Value + Serialize>(name: &'static str) -> Type {

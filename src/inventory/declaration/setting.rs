@@ -47,7 +47,8 @@ impl Setting {
     }
 
     fn implicit(name: &'static str, doc: &'static str, form: Form, default: Json) -> Self {
-        let key = Key { name, expects: form.expects, doc, required: false, accepts: form.accepts };
+        let Form { expects, element, accepts, .. } = form;
+        let key = Key { name, expects, element, doc, required: false, accepts };
         Self {
             key,
             kind: "",

@@ -42,6 +42,7 @@ impl DeclarationParser<'_> {
         let key = Key {
             name: leak(name),
             expects: form.expects,
+            element: form.element,
             doc: leak(&constraints.document(&raw.doc)),
             required,
             accepts: form.accepts,

@@ -65,39 +65,50 @@ table! {
     }
 }
 
-/// The keys of every built-in table, in the order of the fields of [`BuiltIn`].
-pub(crate) const TABLES: &[(&str, &[Key])] = &[
-    ("cluster", Cluster::KEYS),
-    ("network", Network::KEYS),
-    ("site", Site::KEYS),
-    ("ssh", Ssh::KEYS),
-    ("secrets", Secrets::KEYS),
-    ("secrets.external", ExternalSecret::KEYS),
-    ("node", Node::KEYS),
-    ("node.container", Container::KEYS),
-    ("truenas", Truenas::KEYS),
-    ("vip", Vip::KEYS),
-    ("etcd", Etcd::KEYS),
-    ("postgres", Postgres::KEYS),
-    ("postgres.user", PostgresUser::KEYS),
-    ("postgres.database", PostgresDatabase::KEYS),
-    ("postgres.schema", PostgresSchema::KEYS),
-    ("postgres.grant", PostgresGrant::KEYS),
-    ("postgres.hba", PostgresHba::KEYS),
-    ("postgres.slot", PostgresSlot::KEYS),
-    ("s3", S3::KEYS),
-    ("k3s", K3s::KEYS),
-    ("k3s.registry", K3sRegistry::KEYS),
-    ("metallb", Metallb::KEYS),
-    ("ingress", Ingress::KEYS),
-    ("cloudflare", Cloudflare::KEYS),
-    ("firewall", Firewall::KEYS),
-    ("firewall.allow", FirewallAllow::KEYS),
-    ("firewall.restrict", FirewallRestrict::KEYS),
-    ("packages", Pinned::KEYS),
-    ("drift", Drift::KEYS),
-    ("drift.known", KnownDrift::KEYS),
-];
+macro_rules! built_in_tables {
+    ($($path:literal => $table:ty,)+) => {
+        /// The keys of every built-in table, in the order of the fields of [`BuiltIn`].
+        pub(crate) const TABLES: &[(&str, &[Key])] = &[$(($path, <$table>::KEYS)),+];
+
+        /// Returns the path and the default values of every built-in table.
+        pub(crate) fn table_defaults() -> impl Iterator<Item = (String, serde_json::Value)> {
+            [$(($path.to_owned(), serde_json::json!(<$table>::defaults()))),+].into_iter()
+        }
+    };
+}
+
+built_in_tables! {
+    "cluster" => Cluster,
+    "network" => Network,
+    "site" => Site,
+    "ssh" => Ssh,
+    "secrets" => Secrets,
+    "secrets.external" => ExternalSecret,
+    "node" => Node,
+    "node.container" => Container,
+    "truenas" => Truenas,
+    "vip" => Vip,
+    "etcd" => Etcd,
+    "postgres" => Postgres,
+    "postgres.user" => PostgresUser,
+    "postgres.database" => PostgresDatabase,
+    "postgres.schema" => PostgresSchema,
+    "postgres.grant" => PostgresGrant,
+    "postgres.hba" => PostgresHba,
+    "postgres.slot" => PostgresSlot,
+    "s3" => S3,
+    "k3s" => K3s,
+    "k3s.registry" => K3sRegistry,
+    "metallb" => Metallb,
+    "ingress" => Ingress,
+    "cloudflare" => Cloudflare,
+    "firewall" => Firewall,
+    "firewall.allow" => FirewallAllow,
+    "firewall.restrict" => FirewallRestrict,
+    "packages" => Pinned,
+    "drift" => Drift,
+    "drift.known" => KnownDrift,
+}
 
 /// A component's name, its table, and the condition that enables it.
 pub(crate) type BuiltInComponent = (&'static str, &'static str, fn(&BuiltIn) -> bool);

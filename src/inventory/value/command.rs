@@ -52,6 +52,7 @@ impl Deref for Command {
 
 impl Value for Command {
     const EXPECTS: &'static str = <Vec<Argument>>::EXPECTS;
+    const ELEMENT: Option<&'static str> = <Vec<Argument>>::ELEMENT;
     const REQUIRED: bool = false;
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         let is_list = |text: &str| DeValue::parse(text).is_ok_and(|value| value.get_ref().is_array());

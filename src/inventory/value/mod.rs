@@ -55,6 +55,8 @@ use mismatch::Expected;
 pub(crate) trait Value: Sized {
     /// Describes the accepted values in messages, such as "an integer from 0 to 255".
     const EXPECTS: &'static str;
+    /// Describes the elements of a list or a map in the same way.
+    const ELEMENT: Option<&'static str> = None;
     /// True if a key of this type is required unless it has a default.
     const REQUIRED: bool = true;
 
@@ -231,6 +233,7 @@ impl Value for Switch {
 
 impl<T: Value> Value for Option<T> {
     const EXPECTS: &'static str = T::EXPECTS;
+    const ELEMENT: Option<&'static str> = T::ELEMENT;
     const REQUIRED: bool = false;
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         T::read(value, path, reader).map(Some)
@@ -242,6 +245,7 @@ impl<T: Value> Value for Option<T> {
 
 impl<T: Value> Value for Vec<T> {
     const EXPECTS: &'static str = "a list";
+    const ELEMENT: Option<&'static str> = Some(T::EXPECTS);
     const REQUIRED: bool = false;
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         let DeValue::Array(items) = value.get_ref() else {
@@ -273,6 +277,7 @@ impl<T: Value> Value for Vec<T> {
 
 impl<T: Value> Value for BTreeMap<String, T> {
     const EXPECTS: &'static str = "a table";
+    const ELEMENT: Option<&'static str> = Some(T::EXPECTS);
     const REQUIRED: bool = false;
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         let DeValue::Table(entries) = value.get_ref() else {
