@@ -33,6 +33,8 @@ pub struct DocPage {
     substitutions: Vec<(String, String)>,
     /// The output of all commands so far.
     printed: String,
+    /// The page's `export` commands so far, which every later command repeats.
+    exports: String,
     /// The lab host that runs the commands, if this machine does not.
     host: Option<String>,
 }
@@ -50,6 +52,13 @@ impl DocPage {
         Self::parse(path, section.ok_or_else(|| format!("{path} has no section '{heading}'"))?.to_owned())
     }
 
+    /// Reads a page without the section that has this second-level heading.
+    pub fn read_without(path: &str, heading: &str) -> Result<Self> {
+        let text = read(&repository_root().join(path))?;
+        let others = text.split("\n## ").filter(|section| section.lines().next() != Some(heading));
+        Self::parse(path, others.collect::<Vec<_>>().join("\n## "))
+    }
+
     fn parse(path: &str, text: String) -> Result<Self> {
         let scripts = code_blocks(&text, &["sh", "bash", "shell"]).concat().replace("\\\n", "");
         let lines = scripts.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -63,6 +72,7 @@ impl DocPage {
             skipped: Vec::new(),
             substitutions: Vec::new(),
             printed: String::new(),
+            exports: String::new(),
             host: None,
         })
     }
@@ -113,6 +123,9 @@ impl DocPage {
         stage.last_output = Some(output.clone());
         output.ensure_no_panic_or_escapes()?;
         self.printed.push_str(&output.combined());
+        if command.starts_with("export ") {
+            self.exports += &format!("{command}\n");
+        }
         self.ran += 1;
         Ok(output)
     }
@@ -143,7 +156,7 @@ impl DocPage {
     }
 
     fn call(&self, stage: &Stage, command: &str, answers: &[&str]) -> Result<TimedCommand> {
-        let mut script = format!("bash -o pipefail -c {}", quote(command));
+        let mut script = format!("bash -o pipefail -c {}", quote(&format!("{}{command}", self.exports)));
         if !answers.is_empty() {
             // Only standard input is the terminal, so the two output streams stay apart.
             let inner = quote(&format!("{script} >&3 2>&4"));

@@ -50,10 +50,6 @@ pub struct DrillRecord {
 }
 
 impl DrillRecord {
-    pub fn day(&self) -> &str {
-        self.date.split('T').next().unwrap_or_default()
-    }
-
     /// Returns the failure as plain text for a cell of a Markdown table.
     pub fn failure_cell(&self) -> String {
         let escape = |letter: char| match letter {

@@ -1,4 +1,4 @@
-//! Runs the commands in docs/guides/nodes.md exactly as printed.
+//! Runs the commands in docs/guides/nodes.md exactly as printed, except for those that `growth` runs.
 
 use crate::command::{Result, ensure};
 use crate::fixture::StartState;
@@ -23,7 +23,7 @@ const EXAMPLE_FINGERPRINT: &str = "SHA256:6V8kAT5UN0mo5BxjrlgCMo50h7Q+0A8bdVwMXX
 
 fn changing_nodes(stage: &mut Stage) -> Result<String> {
     pin_current_host_keys(stage)?;
-    let mut page = DocPage::read("docs/guides/nodes.md")?;
+    let mut page = DocPage::read_without("docs/guides/nodes.md", super::growth::SECTION)?;
     reinstall(stage, &mut page)?;
     add_and_remove(stage, &mut page)?;
     let cluster = stage.cluster()?;

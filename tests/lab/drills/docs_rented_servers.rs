@@ -29,6 +29,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 const PUBLIC_ADDRESSES: [&str; 3] = ["203.0.113.1", "203.0.113.65", "203.0.113.129"];
 const SITE: Site = Site {
     file: "",
+    release: None,
     network: "",
     node_names: NODES,
     owner: "",

@@ -31,8 +31,12 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-pub(super) const GUIDE: &str = "docs/guides/growing.md";
+pub(super) const SECTION: &str = "Grow from one node";
 pub(super) const SINGLE_NODE: &str = "ha   = false\n";
+
+pub(super) fn read_guide() -> Result<DocPage> {
+    DocPage::read_section("docs/guides/nodes.md", SECTION)
+}
 
 /// Applies the guide's first inventory, with the lab's SSH keys and without time servers.
 pub(super) fn create_single_node(stage: &mut Stage, page: &mut DocPage) -> Result {
@@ -88,7 +92,7 @@ pub(super) fn wait_for_members(stage: &Stage, voters: &[&str]) -> Result<String>
 }
 
 fn grow_in_steps(stage: &mut Stage) -> Result<String> {
-    let mut page = DocPage::read(GUIDE)?;
+    let mut page = read_guide()?;
     stage.lab.control(&["up", "witness"])?;
     stage.lab.control(&["reset", "witness"])?;
     create_single_node(stage, &mut page)?;
@@ -113,7 +117,7 @@ fn grow_in_steps(stage: &mut Stage) -> Result<String> {
 }
 
 fn lose_quorum(stage: &mut Stage) -> Result<String> {
-    let mut growing = DocPage::read(GUIDE)?;
+    let mut growing = read_guide()?;
     create_single_node(stage, &mut growing)?;
     stage.workdir.edit(SINGLE_NODE, "")?;
     add_nodes(stage, &growing, &["node2", "node3"])?;

@@ -299,7 +299,6 @@ const OTHERS: &[&[Drill]] = &[
     regions::DRILLS,
     rehearsal::DRILLS,
     rejoin::DRILLS,
-    releases::UPGRADES,
     replica_pair::DRILLS,
     reset::DRILLS,
     restore_from_s3::DRILLS,

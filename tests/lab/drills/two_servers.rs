@@ -27,7 +27,7 @@ const SERVERS: [&str; 2] = ["node1", "node2"];
 const CONTROL_MACHINE: &str = "192.168.15.1";
 
 fn two_servers(stage: &mut Stage) -> Result<String> {
-    let mut growing = DocPage::read(growth::GUIDE)?;
+    let mut growing = growth::read_guide()?;
     create_single_node(stage, &mut growing)?;
     stage.workdir.edit(growth::SINGLE_NODE, "")?;
     add_nodes(stage, &growing, &["node2"])?;

@@ -13,13 +13,14 @@ use crate::tier::Tier;
 
 const PAGE_HEADER: &str = "# Availability and durability guarantees
 
-Each guarantee is tested by a drill, which injects the failure into a running test cluster. Each row shows the latest
-[recorded result](../../CONTRIBUTING.md#the-record) of its drill; a `+` after the commit stands for uncommitted changes.
+Each guarantee is tested by a drill, which injects the failure into a running test cluster, and which `tests/promises.toml`
+names. Each row shows the latest
+[recorded result](../../CONTRIBUTING.md#the-record) of its drill.
 The times come from the soak tier, in which one cluster runs at a time and its nodes share CORES CPU cores.
 A drill that repeats its failure shows the median and the range.
 
-| Scenario | Guarantee | Drill | Result | Date and commit |
-|---|---|---|---|---|
+| Scenario | Guarantee | Result |
+|---|---|---|
 ";
 
 #[derive(Deserialize)]
@@ -94,8 +95,7 @@ fn render_row(promise: &Promise, record: Option<&DrillRecord>) -> Result<String>
             parts.join("; ")
         }
     };
-    let origin = record.map_or_default(|record| format!("{}, {}", record.day(), record.commit));
-    Ok(format!("| {scenario} | {guarantee} | `{drill}` | {result} | {origin} |\n"))
+    Ok(format!("| {scenario} | {guarantee} | {result} |\n"))
 }
 
 /// Formats the median, minimum and maximum of the samples of a measurement.

@@ -12,7 +12,7 @@ use crate::command::{Result, ensure};
 use crate::fixture::StartState;
 use crate::lab::repository_root;
 use crate::operator_dir::read;
-use crate::run_record::{DrillRecord, RunRecord, Verdict};
+use crate::run_record::{RunRecord, Verdict};
 use crate::runner::Drill;
 use crate::tier::Tier;
 
@@ -20,9 +20,8 @@ const EXPERIMENTAL: &str = "**Experimental:** ";
 
 const PAGE_HEADER: &str = "# Support levels
 
-This page shows how each component and operating system is tested. It is generated from `tests/support.toml` and from the
-latest [recorded result](../../CONTRIBUTING.md#the-record) of each drill. The column *Result* has the date of the oldest
-pass, and names the drills that have [failed](#failed-drills) or never run.
+This page shows how each component and operating system is tested. It is generated from `tests/support.toml`, which names the
+tests, and from the latest [recorded result](../../CONTRIBUTING.md#the-record) of each drill.
 
 | Level | Meaning |
 |---|---|
@@ -30,8 +29,6 @@ pass, and names the drills that have [failed](#failed-drills) or never run.
 | Real program in the full tier | The real program runs in the full tier, which `tests/drills` runs. |
 | Stand-in | hacluster runs against an imitation of the program or service. |
 | Rendered only | The generated files are checked, but no program runs them. |
-
-A drill marked *optional* needs files that you supply in `HACLUSTER_LAB_ARTIFACTS`, and does not count toward a level.
 ";
 
 #[derive(Deserialize)]
@@ -78,15 +75,13 @@ pub fn render(drills: &[Drill]) -> Result<String> {
 fn render_failures() -> Result<String> {
     let records = RunRecord::read(Tier::Soak)?.drills.into_iter().chain(RunRecord::newest()?.drills);
     let failed: BTreeMap<_, _> = records.filter(|(_, record)| record.verdict == Verdict::Failed).collect();
-    let rows: String = failed
-        .iter()
-        .map(|(name, one)| format!("| `{name}` | {}, {} | {} |\n", one.day(), one.commit, one.failure_cell()))
-        .collect();
+    let rows: String =
+        failed.iter().map(|(name, one)| format!("| `{name}` | {} |\n", one.failure_cell())).collect();
     if rows.is_empty() {
         return Ok("No drill has failed in its latest run.\n".to_owned());
     }
-    let header = "These drills failed in their latest run, or in their latest run of the soak tier.\n\n| Drill | Date and commit | Reason |";
-    Ok(format!("{header}\n|---|---|---|\n{rows}"))
+    let header = "These drills failed in their latest run, or in their latest run of the soak tier.\n\n| Drill | Reason |";
+    Ok(format!("{header}\n|---|---|\n{rows}"))
 }
 
 fn check_playbooks(rows: &[Row]) -> Result {
@@ -193,10 +188,7 @@ fn render_section(
     run: &RunRecord,
 ) -> Result<String> {
     let rows = rows.iter().map(|row| render_row(row, drills, run)).collect::<Result<String>>()?;
-    Ok(format!(
-        "\n## {heading}\n\n| {subject} | Level | Result | Tests with the real program | Tests with a stand-in | Notes |\n\
-         |---|---|---|---|---|---|\n{rows}"
-    ))
+    Ok(format!("\n## {heading}\n\n| {subject} | Level | Result | Notes |\n|---|---|---|---|\n{rows}"))
 }
 
 fn render_row(row: &Row, drills: &[Drill], run: &RunRecord) -> Result<String> {
@@ -211,9 +203,8 @@ fn render_row(row: &Row, drills: &[Drill], run: &RunRecord) -> Result<String> {
     } else {
         "Rendered only"
     };
-    let (real, stand_in) = (render_tests(&row.real, &real), render_tests(&row.stand_in, &stand_in));
     let result = render_result(row, drills, run);
-    Ok(format!("| {} | {level} | {result} | {real} | {stand_in} | {} |\n", row.name, row.note))
+    Ok(format!("| {} | {level} | {result} | {} |\n", row.name, row.note))
 }
 
 /// Summarizes the verdicts of the row's drills that belong to the full tier.
@@ -228,25 +219,12 @@ fn render_result(row: &Row, drills: &[Drill], run: &RunRecord) -> String {
         found.map(|drill| format!("`{}`", drill.name)).collect()
     };
     let [passed, failed, missing] = [Verdict::Passed, Verdict::Failed, Verdict::Skipped].map(with_verdict);
-    let records =
-        drills.iter().filter(is_in_row).filter(is_required).filter_map(|drill| run.drills.get(drill.name));
-    let oldest = records.filter(|record| record.verdict == Verdict::Passed).map(DrillRecord::day).min();
-    let parts = [
-        (&passed, format!("{} passed ({})", passed.len(), oldest.unwrap_or_default())),
-        (&failed, format!("**failed:** {}", failed.join(", "))),
-        (&missing, format!("not run: {}", missing.join(", "))),
-    ];
-    let parts: Vec<String> =
-        parts.into_iter().filter(|(names, _)| !names.is_empty()).map(|(_, text)| text).collect();
-    parts.join("; ")
-}
-
-fn render_tests(tests: &[String], tiers: &[Tier]) -> String {
-    let render = |(test, tier): (&String, &Tier)| match tier {
-        Tier::Quick => format!("`{test}` (CI)"),
-        Tier::Full | Tier::Repeated => format!("`{test}` (full)"),
-        Tier::Soak => format!("`{test}` (soak)"),
-        Tier::Artifacts => format!("`{test}` (optional)"),
-    };
-    tests.iter().zip(tiers).map(render).collect::<Vec<_>>().join(", ")
+    let mut parts = Vec::new();
+    if !failed.is_empty() {
+        parts.push(format!("**Failed:** {}", failed.join(", ")));
+    }
+    if !missing.is_empty() {
+        parts.push(format!("Not run: {}", missing.join(", ")));
+    }
+    if parts.is_empty() && !passed.is_empty() { "Passed".to_owned() } else { parts.join("; ") }
 }

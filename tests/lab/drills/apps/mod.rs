@@ -3,7 +3,7 @@
 //! `example` and `site` adapt an example to the lab, `releases` checks good and bad releases under load, `faults`
 //! cuts the power of nodes, `edge` checks routes and certificates, `deploy_tools` checks Coolify and Kamal,
 //! `operations` covers backups and monitoring, `kubernetes` has the drill of the example with K3s, and
-//! `upgrade` that of a cluster from an earlier release.
+//! `upgrade` that of a cluster from the last release.
 
 mod deploy_tools;
 mod edge;
@@ -53,22 +53,13 @@ pub const DRILLS: &[Drill] = &[
         run: kubernetes::three_nodes,
     },
     Drill {
-        name: "apps-from-9009f3a2",
+        name: "upgrade-from-eb791a2c",
         cases: &[],
         tier: Tier::Full,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
-        expected: "an upgrade from 0.2.0 fails only requests in flight when Traefik restarts, restarts neither the application nor PostgreSQL, and keeps the lock file, the monitoring and the backups",
-        run: upgrade::from_0_2_0,
-    },
-    Drill {
-        name: "apps-from-c5a994d0",
-        cases: &[],
-        tier: Tier::Full,
-        start_state: StartState::FreshWithContainers,
-        modifies_hosts: true,
-        expected: "an upgrade from 0.3.0 with an application, monitoring and data backups loses no row or request, and the old backups restore",
-        run: upgrade::from_0_3_0,
+        expected: "an upgrade with an application, monitoring and data backups loses no row or request, the old backups restore, and failover works",
+        run: upgrade::from_last_release,
     },
     Drill {
         name: "platform-overhead",
@@ -83,6 +74,7 @@ pub const DRILLS: &[Drill] = &[
 
 const TWO_SERVERS: Site = Site {
     file: "inventories/two-servers.toml",
+    release: None,
     network: "192.168.20",
     node_names: ["server1", "server2", "witness"],
     owner: "deploy",
@@ -94,6 +86,7 @@ const TWO_SERVERS: Site = Site {
 
 const APP_PLATFORM: Site = Site {
     file: "inventories/app-platform.toml",
+    release: None,
     network: "10.0.0",
     node_names: ["node1", "node2", "node3"],
     owner: "deploy",

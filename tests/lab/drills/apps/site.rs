@@ -22,6 +22,8 @@ const PRIORITIZE_EDGE: &str = "! pgrep -u edge || renice --priority -10 --user e
 /// An example inventory, and the values in it that the lab replaces.
 pub struct Site {
     pub file: &'static str,
+    /// The commit from which the file is read, if not from the checkout.
+    pub release: Option<&'static str>,
     /// The first three octets of the nodes' addresses, which end in 11, 12 and 13.
     pub network: &'static str,
     pub node_names: [&'static str; 3],
@@ -59,13 +61,12 @@ impl Site {
     pub fn prepare(&self, stage: &mut Stage) -> Result {
         private_registry::start(stage)?;
         self.push_images(stage)?;
-        let mut text = if self.file.contains(':') {
-            let root = repository_root().display().to_string();
-            stage.lab.in_network(seconds(30), &["git", "-C", &root, "show", self.file]).run()?.ok()?.stdout
+        let mut text = if let Some(release) = self.release {
+            crate::recorder::git(&["show", &format!("{release}:{}", self.file)])?
         } else {
             read(&repository_root().join(self.file))?
         };
-        if self.file.trim_start_matches("c5a994d0:").starts_with("inventories/") {
+        if self.file.starts_with("inventories/") {
             text = super::example::reduce(&text).replace("registry.example.org", private_registry::HOST);
         }
         for (index, (name, node)) in self.node_names.iter().zip(NODES).enumerate() {

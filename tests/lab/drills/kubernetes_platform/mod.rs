@@ -24,6 +24,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 
 const SITE: Site = Site {
     file: "tests/lab/drills/kubernetes_platform/cluster.toml",
+    release: None,
     network: "10.0.0",
     node_names: NODES,
     owner: "shop",

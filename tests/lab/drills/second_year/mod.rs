@@ -1,6 +1,5 @@
 //! Drills for the events of a cluster's later years. Their phases are in `scenario.sh`.
 
-use super::releases::with_release;
 use super::scenario;
 use crate::command::Result;
 use crate::fixture::StartState;
@@ -62,17 +61,9 @@ pub const DRILLS: &[Drill] = &[
             Ok("Debian 13 and PostgreSQL 17, with every row and a new backup".to_owned())
         })
     },
-    Drill {
-        start_state: StartState::Fresh,
-        ..drill(
-            "upgrade-without-restart",
-            "one apply, no restart, no move of the VIP, no lost row",
-            |stage| {
-                with_release(stage, "c5a994d0", install_pooled)?;
-                run(stage, "upgrade_hacluster old_time_zone_names changed_replication_password")
-            },
-        )
-    },
+    drill("changed-replication-password", "drift-check and status name it, and apply repairs it", |stage| {
+        run(stage, "old_time_zone_names changed_replication_password")
+    }),
 ];
 
 pub fn install_pooled(stage: &mut Stage) -> Result {

@@ -1,23 +1,6 @@
 # shellcheck shell=bash disable=SC2016,SC2154
 # The phases of scenario.sh that follow a procedure of the manual.
 
-# The cluster was installed by an earlier release.
-upgrade_hacluster() {
-    local since servers=() host
-    for host in "${HOSTS[@]}"; do servers+=("$(sql_on "$host" 'select pg_postmaster_start_time()')"); done
-    prints 3 '' hacluster drift-check
-    start_writers "$TARGET" "$TARGET port=6432"
-    since=$(date +%s)
-    apply
-    is_converged
-    is_healthy
-    stop_writers '.timelines == 1 and .lost == 0'
-    for host in "${HOSTS[@]}"; do [[ ${servers[*]} == *"$(sql_on "$host" 'select pg_postmaster_start_time()')"* ]]; done
-    on_all "! journalctl -q -u keepalived --since @$since | grep 'Entering MASTER'"
-    hacluster drift-check
-    echo "one apply with no restart, no move of the VIP, and all of $(jq .commits writers.json) commits" >&3
-}
-
 # commands_of PAGE HEADING N: prints the Nth shell block below a heading of the manual.
 commands_of() {
     awk -v heading="## $2" -v wanted="$3" '/^## / { is_inside = $0 == heading } /^ *```$/ { block = 0 }

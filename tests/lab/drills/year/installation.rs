@@ -11,6 +11,7 @@ use crate::test_certificate::TestCertificate;
 
 pub const SITE: Site = Site {
     file: "tests/lab/drills/year/cluster.toml",
+    release: None,
     network: "10.0.0",
     node_names: ["node1", "node2", "node3"],
     owner: "shop",
