@@ -30,7 +30,14 @@ fn read_page(name: &str) -> String {
 
 /// Returns the path and text of every page of the manual.
 fn all_documents() -> Vec<(String, String)> {
-    let names = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "vagrant/README.md"];
+    let names = [
+        "README.md",
+        "CHANGELOG.md",
+        "CONTRIBUTING.md",
+        "ARCHITECTURE.md",
+        "SECURITY.md",
+        "vagrant/README.md",
+    ];
     names.map(|name| (name.to_owned(), read_page(name))).into_iter().chain(pages_in("docs")).collect()
 }
 
@@ -74,7 +81,9 @@ fn apply_accepts_every_complete_inventory_in_the_guides() {
 }
 
 pub(crate) fn assert_toml_blocks_parse(pages: impl IntoIterator<Item = (String, String)>) {
-    let first = fenced_blocks(&read_page("README.md"), "toml").remove(0);
+    // Some fragments name a NAS.
+    let nas = "[truenas]\nname = \"nas\"\naddress = \"192.168.15.50\"\n\n[vip]";
+    let first = fenced_blocks(&read_page("README.md"), "toml").remove(0).replace("[vip]", nas);
     let of_page = |(name, text): (String, String)| {
         fenced_blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b))
     };
@@ -174,6 +183,7 @@ fn every_documented_command_parses() {
     for line in commands {
         // Text in quotes is one argument.
         let line = line.split(" >").next().unwrap().split(" < ").next().unwrap();
+        let line = line.split(" | ").next().unwrap();
         let parts = line.split(if line.contains('\'') { '\'' } else { '"' }).enumerate();
         let args: Vec<&str> = parts
             .flat_map(|(at, part)| if at % 2 == 0 { part.split_whitespace().collect() } else { vec![part] })
@@ -261,7 +271,8 @@ fn the_documented_port_table_matches_the_port_map() {
     let expected: Vec<String> =
         inventory::Catalog::built_in().ports().map(|row| port_row(row, &inventory)).collect();
     let page = read_page("docs/reference/ports.md");
-    let (_, table) = page.split_once("| port | what listens |").unwrap();
-    let found: Vec<&str> = table.lines().skip(2).take_while(|line| line.starts_with('|')).collect();
-    assert!(found == expected, "the table of ports should be:\n{}", expected.join("\n"));
+    let (before, table) = page.split_once("|---|---|---|---|---|\n").unwrap();
+    let after = table.split_once("\n\n").unwrap().1;
+    let current = format!("{before}|---|---|---|---|---|\n{}\n\n{after}", expected.join("\n"));
+    crate::reference::assert_page_is_current("reference/ports.md", &current);
 }
