@@ -14,9 +14,9 @@ use crate::operator_dir::{OperatorDir, Secrets, read};
 use crate::saved_fixtures::SavedFixture;
 use crate::secret_scanner::SecretScanner;
 
-/// The timeout of a hacluster command. It allows for a first `apply` on two cores, half of which is
-/// spent installing packages on four hosts.
-pub const APPLY_TIMEOUT: Duration = Duration::from_mins(7);
+/// The time after which a hacluster command counts as hung. It allows for the longest first `apply`, that of
+/// `three-nodes.toml` with Kubernetes and monitoring, which takes over seven minutes on two cores.
+pub const APPLY_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The environment that consecutive drills share: a lab, an operator's directory and a secret
 /// scanner.
