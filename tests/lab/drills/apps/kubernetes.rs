@@ -29,6 +29,8 @@ fn prepare(stage: &mut Stage) -> Result {
     kubernetes::bundle_metallb(stage)?;
     THREE_NODES.prepare(stage)?;
     NODES.into_iter().try_for_each(|node| kubernetes::install_runtime(stage, node))?;
+    // Three idle servers take more than one of the two cores, and each `kubectl` starts the stand-in's Python.
+    stage.workdir.edit("[ssh]\n", "[ssh]\nprobe_timeout = \"30s\"\n")?;
     stage.workdir.edit("[k3s]\n", &format!("[k3s]\nversion = \"{}\"\n", servers[0].version))?;
     stage.workdir.edit(
         "[ingress]\n",
