@@ -45,8 +45,7 @@ pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeC
     // them.
     let is_new_field = |name: &String| !last.contains_key(name) && !LIVE_FIELDS.contains(&name.as_str());
     let is_edited = differs_from_applied(last, &want) || want.keys().any(is_new_field);
-    // A guard answers only for the desired version, so it shows nothing about the version that was applied.
-    let is_versioned = matches!(&assessment.kind, Kind::Command(command) if command.version.is_some());
+    let is_versioned = assessment.kind.manage().observes_only_desired_version();
     match (has_drifted && !(is_versioned && is_edited), is_edited) {
         (true, true) => ChangeCause::Both,
         (false, true) => ChangeCause::Pending,

@@ -47,7 +47,8 @@ fn verdict_without_secrets(assessment: &Assessment, ledger: Option<&Ledger>) -> 
     let Some((ledger, last)) = last else { return DriftVerdict::Pending };
     let want = ledger.protect_hashes(&assessment.desired_fields());
     let edited = want.iter().any(|(name, value)| last.get(name) != Some(value));
-    match (!drifted_fields(assessment, ledger).is_empty(), edited) {
+    let is_unobserved = edited && assessment.kind.manage().observes_only_desired_version();
+    match (!is_unobserved && !drifted_fields(assessment, ledger).is_empty(), edited) {
         (true, true) => DriftVerdict::Both,
         (true, false) => DriftVerdict::Drift,
         (false, true) => DriftVerdict::Pending,

@@ -129,6 +129,10 @@ impl ResourceKind for Images {
         }
     }
 
+    fn observes_only_desired_version(&self) -> bool {
+        true
+    }
+
     fn required_bundle_files(&self, change: &Change) -> Vec<BundleFile> {
         let field = change.fields().iter().find(|field| field.name == BUNDLED_FIELD);
         let is_missing =
@@ -178,7 +182,9 @@ impl Removable for Images {
 mod tests {
     use super::*;
     use crate::facts::{PathFact, PathType};
-    use crate::playbook::resource::FieldChange;
+    use crate::plan::ledger::Ledger;
+    use crate::plan::{Assessment, DriftVerdict, drift_verdict};
+    use crate::playbook::resource::{FieldChange, Kind};
 
     const TRAEFIK: &str = "docker.io/library/traefik:v3.7.15";
     const FILE: &str = "docker.io+library+traefik=v3.7.15.x86_64.tar";
@@ -208,6 +214,33 @@ mod tests {
         for (pinned, changes) in [(&*full, 0), (&full[20..], 1)] {
             host.query_outputs.insert(PINNED_QUERY.to_owned(), Fact::Present(pinned.to_owned()));
             assert_eq!(images.diff(&host, &View::default()).fields().len(), changes);
+        }
+    }
+
+    #[test]
+    fn a_new_tag_is_pending_and_a_deleted_image_is_drift() {
+        let kind = |image: &str| -> Kind {
+            serde_json::from_value(serde_json::json!({ "images": { "name": "app", "list": [image] } }))
+                .unwrap()
+        };
+        let (id, path, view) = ("n1/images:app", format!("{IMAGES_DIR}/app.list"), View::default());
+        let mut ledger = Ledger::new("cold", "salt".into());
+        let applied = ledger.protect_hashes(&kind(TRAEFIK).manage().desired_state().unwrap());
+        ledger.resources.insert(id.to_owned(), applied);
+        let mut host = Facts::default();
+        add_file(&mut host, &path);
+        host.hashes
+            .insert(path.into(), Fact::Present(crate::playbook::resource::sha256(&format!("{TRAEFIK}\n"))));
+        for (image, pinned, expected) in
+            [("traefik:v4", TRAEFIK, DriftVerdict::Pending), (TRAEFIK, "", DriftVerdict::Drift)]
+        {
+            host.query_outputs.insert(PINNED_QUERY.to_owned(), Fact::Present(pinned.to_owned()));
+            let kind = kind(image);
+            let ActualState::Fields(have) = kind.manage().actual_state(&host, &view) else { panic!() };
+            let change = kind.manage().diff(&host, &view);
+            let mut found = Assessment::new(0, id.into(), "n1", kind, change);
+            found.have = Some(have);
+            assert_eq!(drift_verdict(&found, Some(&ledger)), expected, "{image}");
         }
     }
 

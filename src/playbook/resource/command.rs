@@ -80,6 +80,10 @@ impl ResourceKind for Command {
         self.name.clone()
     }
 
+    fn observes_only_desired_version(&self) -> bool {
+        self.version.is_some()
+    }
+
     fn set_step_name(&mut self, step: &str) {
         if self.name.is_empty() {
             step.clone_into(&mut self.name);

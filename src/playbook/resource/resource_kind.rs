@@ -134,6 +134,12 @@ pub trait ResourceKind: Removable {
         false
     }
 
+    /// Returns whether the facts answer only for the desired version. After an edit, they show nothing about the
+    /// version that was applied.
+    fn observes_only_desired_version(&self) -> bool {
+        false
+    }
+
     /// Returns whether the resource queries a server that is not running yet, so that it must be
     /// assessed later.
     fn is_waiting_for_server(&self, _host: &Facts) -> bool {
