@@ -1,6 +1,6 @@
-//! Sends 50 HTTPS requests a second, each on a new connection with a full handshake.
+//! Sends HTTPS requests at a fixed rate, each on a new connection with a full handshake.
 //!
-//! The client shares its CPUs with the nodes. It uses rustls, because OpenSSL 3.0 needs a third of a core for this rate.
+//! The client shares its CPUs with the nodes. It uses rustls, because OpenSSL 3.0 needs a third of a core for 50 a second.
 
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -20,8 +20,8 @@ use crate::command::Result;
 /// The argument that makes the suite's binary run `main`.
 pub const MODE: &str = "https-load";
 
-const INTERVAL: Duration = Duration::from_millis(20);
-const MAX_REQUESTS: u32 = 45_000;
+/// The load ends by itself after this time.
+pub const MAX_SECONDS: u32 = 1500;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -83,13 +83,14 @@ impl Client {
     }
 }
 
-/// Sends requests until `stop_file` exists or 15 minutes have passed, and prints the `Load` as JSON.
-pub fn main(stop_file: &str, ca_file: &str, address: &str, name: &str) -> Result {
+/// Sends requests until `stop_file` exists or `MAX_SECONDS` have passed, and prints the `Load` as JSON.
+pub fn main(stop_file: &str, ca_file: &str, address: &str, name: &str, rate: &str) -> Result {
+    let rate: u32 = rate.parse().map_err(|_| format!("{rate} is not a rate"))?;
     let (client, start) = (Client::new(ca_file, address, name)?, Instant::now());
     let (sender, results) = mpsc::channel();
     let end = thread::scope(|scope| {
-        for count in (0..MAX_REQUESTS).take_while(|_| !Path::new(stop_file).exists()) {
-            thread::sleep((INTERVAL * count).saturating_sub(start.elapsed()));
+        for count in (0..MAX_SECONDS * rate).take_while(|_| !Path::new(stop_file).exists()) {
+            thread::sleep((Duration::from_secs(1) * count / rate).saturating_sub(start.elapsed()));
             scope.spawn(|| sender.send((client.request(), start.elapsed().as_secs_f64())));
         }
         start.elapsed().as_secs_f64()

@@ -169,8 +169,8 @@ fn run_client(args: &[String]) -> Option<Result> {
         [mode, cache_dir, times] if mode == "contend" => {
             Some(lock_contention::main(cache_dir, times.parse().unwrap_or(0)))
         }
-        [mode, stop_file, ca_file, address, name] if mode == https_load::MODE => {
-            Some(https_load::main(stop_file, ca_file, address, name))
+        [mode, stop_file, ca_file, address, name, rate] if mode == https_load::MODE => {
+            Some(https_load::main(stop_file, ca_file, address, name, rate))
         }
         _ => None,
     }

@@ -37,6 +37,7 @@ const SITE: Site = Site {
     host_name: "shop.example.org",
     prefix: "",
     database: "app",
+    requests_per_second: 50,
 };
 
 /// Gives the nodes their public addresses, and makes `curl` trust the CA and resolve the site.

@@ -19,6 +19,8 @@ const THREE_NODES: Site = Site {
     host_name: "api.example.org",
     prefix: "",
     database: "forum",
+    // The idle cluster takes 1.2 of two cores. At 50 a second, the queues grow until requests time out.
+    requests_per_second: 10,
 };
 
 fn prepare(stage: &mut Stage) -> Result {

@@ -82,6 +82,7 @@ const TWO_SERVERS: Site = Site {
     host_name: "shop.example.org",
     prefix: "",
     database: "app",
+    requests_per_second: 50,
 };
 
 const APP_PLATFORM: Site = Site {
@@ -94,6 +95,7 @@ const APP_PLATFORM: Site = Site {
     host_name: "platform.example.org",
     prefix: "/api",
     database: "platform",
+    requests_per_second: 50,
 };
 
 fn first_apply(stage: &mut Stage, site: &Site) -> Result<String> {

@@ -34,6 +34,7 @@ pub struct Site {
     /// The path of the application that uses the database, without a final slash.
     pub prefix: &'static str,
     pub database: &'static str,
+    pub requests_per_second: u32,
 }
 
 pub fn apply(stage: &mut Stage) -> Result<Output> {
@@ -124,15 +125,17 @@ impl Site {
         })
     }
 
-    /// Runs `work` under 50 requests a second.
+    /// Runs `work` under the site's load.
     pub fn under_load(&self, stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result) -> Result<Load> {
         let stop = StopFile(stage.workdir.path("stop-load"));
         let _ = fs::remove_file(&stop.0);
         stage.lab.on_all(&NODES, PRIORITIZE_EDGE)?;
         let paths = [suite_binary(), stop.0.clone(), stage.workdir.path(CLIENT_CA)];
         let [suite, stop_file, ca] = paths.each_ref().map(|path| path.to_string_lossy());
-        let args = [&suite, https_load::MODE, &stop_file, &ca, EDGE_VIP, self.host_name];
-        let running = stage.lab.in_network(seconds(960), &args).start()?;
+        let rate = self.requests_per_second.to_string();
+        let args = [&suite, https_load::MODE, &stop_file, &ca, EDGE_VIP, self.host_name, &rate];
+        let running =
+            stage.lab.in_network(seconds(u64::from(https_load::MAX_SECONDS) + 60), &args).start()?;
         std::thread::sleep(seconds(3));
         let result = work(stage);
         std::thread::sleep(seconds(3));
@@ -140,6 +143,10 @@ impl Site {
         let output = running.wait()?.ok()?;
         result?;
         let load: Load = serde_json::from_str(&output.stdout).map_err(|error| error.to_string())?;
+        ensure!(
+            load.sent < (https_load::MAX_SECONDS * self.requests_per_second) as usize,
+            "the load ended early"
+        );
         ensure!(load.sent > 100, "only {} requests were sent", load.sent);
         Ok(load)
     }

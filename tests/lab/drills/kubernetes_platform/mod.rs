@@ -32,6 +32,7 @@ const SITE: Site = Site {
     host_name: "app.example.org",
     prefix: "",
     database: "app",
+    requests_per_second: 50,
 };
 
 fn run(stage: &mut Stage) -> Result<String> {

@@ -19,6 +19,7 @@ pub const SITE: Site = Site {
     host_name: "shop.example",
     prefix: "",
     database: "shop",
+    requests_per_second: 50,
 };
 
 pub fn install(stage: &mut Stage) -> Result {
