@@ -16,7 +16,7 @@ pub(super) fn read_values(template: &str, text: &str) -> Vec<String> {
         | "cloudflare/login.j2"
         | "monitoring/client.curl.j2" => by_line(backslash_words),
         "compose/env.j2" | "coolify/env.j2" => by_line(dotenv),
-        "kamal/authorized_keys.j2" | "coolify/authorized_keys.j2" => by_line(|line| vec![line.to_owned()]),
+        _ if template.ends_with("/authorized_keys.j2") => by_line(|line| vec![line.to_owned()]),
         "pgcat/pgcat.toml.j2" => json(&serde_json::to_string(&text.parse::<toml::Table>().unwrap()).unwrap()),
         // Parse each line twice, because Sentinel rewrites its configuration without quotes and reads it
         // again.
