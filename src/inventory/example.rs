@@ -23,6 +23,10 @@ fn documented(key: &Key) -> Option<&'static str> {
 
 /// Returns the example in the description of `key`, or else its default, in TOML syntax.
 fn of_key(schema: &Schema, table: &str, key: &Key) -> Option<String> {
+    // `enabled` is written to turn a table off, and a table that is on may need further keys.
+    if key.name == "enabled" {
+        return Some(false.to_string());
+    }
     let default = schema.default_of(&format!("{table}.{}", key.name));
     documented(key).map(str::to_owned).into_iter().chain(default).find(|value| (key.accepts)(value))
 }

@@ -108,11 +108,7 @@ fn every_key_gets_one_error_and_a_working_fix() {
     for path in sample(all_keys(), 23) {
         let (inventory, value) = (OneKey::new(&path), valid_value(&path));
         let (good, line) = inventory.with_line(&format!("{} = {value}", inventory.name()));
-        let mut known = errors("cluster.toml", &good);
-        // The fix enables the table, which may then lack other keys.
-        if inventory.name() == "enabled" {
-            known.extend(errors("cluster.toml", &inventory.with_line("enabled = true").0));
-        }
+        let known = errors("cluster.toml", &good);
         for mistake in mistakes(&path, &value) {
             let outcome = check("cluster.toml", &good, &known, &line, &mistake);
             failures.extend(outcome.err().map(|why| format!("{path}: {}: {why}", mistake.0)));
