@@ -173,6 +173,11 @@ fn a_namesake_works_beside_the_later_components_that_do_not_need_its_name() {
 }
 
 #[test]
+fn a_custom_port_with_the_name_of_a_built_in_one_has_its_own_sources() {
+    assert_names_make_no_difference(OLD_TABLES, &["ntp", "kubelet"].map(str::to_owned), true);
+}
+
+#[test]
 fn the_name_app_is_usable() {
     assert_names_make_no_difference("[k3s]\n[redis]\npersistence = 'cache'\n", &["app".to_owned()], true);
 }

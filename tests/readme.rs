@@ -255,7 +255,7 @@ fn port_row(row: &PortRule, inventory: &Inventory) -> String {
     let port = match (row.protocol, inventory.number(row)) {
         ("vrrp", _) => "VRRP (112)".to_owned(),
         (protocol, Some(number)) => format!("{number}/{protocol}"),
-        (_, None) if row.name == "branches" => "15450-15457/tcp".to_owned(),
+        (_, None) if row.name == "postgres-branches" => "15450-15457/tcp".to_owned(),
         (_, None) => "`app.node_port`".to_owned(),
     };
     let key = row.key().map_or_default(|key| format!(" `{key}`"));

@@ -149,11 +149,16 @@ fn ports(components: &[Declaration], namesakes: &[Namesake]) -> Vec<&'static Por
         Box::leak(Box::new(PortRule { from: from.leak(), ..rule.clone() }))
     };
     let fixed = PORT_MAP.iter().filter(|rule| !is_taken(namesakes, rule.on)).map(restrict);
+    // The name selects the admitted sources, so a custom `ntp` must not share it with the built-in port.
+    let rename = |rule: &'static PortRule| -> &'static PortRule {
+        if PORT_MAP.iter().all(|fixed| fixed.name != rule.name) {
+            return rule;
+        }
+        Box::leak(Box::new(PortRule { name: format!("{}-custom", rule.name).leak(), ..rule.clone() }))
+    };
     let declared = components.iter().flat_map(|component| {
-        component
-            .ports
-            .iter()
-            .map(move |rule| if component.source.is_built_in { restrict(rule) } else { rule })
+        let is_built_in = component.source.is_built_in;
+        component.ports.iter().map(move |rule| if is_built_in { restrict(rule) } else { rename(rule) })
     });
     fixed.chain(declared).collect()
 }

@@ -57,7 +57,7 @@ pub(crate) const PORT_MAP: &[PortRule] = &[
         .at(Key("postgres.port", |t| Some(t.postgres.port)))
         .open(&[PATRONI, Clients], "client connections and streaming replication")
         .authenticated_by("password, or as in [[postgres.hba]]"),
-    row("branches", "branches", "patroni", "tcp")
+    row("postgres-branches", "branches", "patroni", "tcp")
         .at(Temporary(15450, 15457, "backup"))
         .open(&[Role("docker"), Clients], "client connections to the branches that run on the node")
         .authenticated_by("the branch's own password"),

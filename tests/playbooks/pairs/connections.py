@@ -148,7 +148,7 @@ def declared_sources(cluster, port):
     if admin_from is None and "0.0.0.0/0" in ssh_from:
         admin_from = variables["computed"]["subnets"] if variables["firewall"]["lan"] == "subnet" else []
     # A restriction of PostgreSQL's port also applies to its branches.
-    is_branch = port["name"] == "branches"
+    is_branch = port["name"] == "postgres-branches"
     for clients in port["clients"]:
         if role := re.fullmatch(r'Role\("(.*)"\)', clients):
             yield from (node.address for node in cluster.with_role(role[1]))
