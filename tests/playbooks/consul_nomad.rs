@@ -1,9 +1,12 @@
 //! Tests of the layout, the validation and the rendered files of Consul and Nomad.
 
+use std::collections::BTreeSet;
+
 use hacluster::component::nomad::job::NomadJob;
 use hacluster::inventory;
 use hacluster::playbook::resource::Kind;
 use hacluster::secrets::Secrets;
+use hacluster::secrets::redact::redact_text;
 use serde_json::{Value, json};
 
 use super::{Cluster, NOW};
@@ -112,9 +115,27 @@ fn hide_secrets_moves_the_registry_login_to_the_clients() {
 }
 
 #[test]
-fn postgres_registers_with_its_own_token() {
-    let cluster = cluster_with("[consul]", "[consul]");
-    assert!(cluster.file_text("nas/file:/etc/consul.d/postgres.json").contains("postgres_token"));
+fn each_node_has_its_own_tokens_and_diffs_hide_them() {
+    let cluster = cluster_with("", "");
+    let read = |id: &str| serde_json::from_str::<Value>(&cluster.file_text(id)).unwrap();
+    let (settings, mut tokens) = (read("node1/file:/etc/hacluster/consul.json"), BTreeSet::new());
+    for node in settings["nodes"].as_array().unwrap() {
+        let name = node["name"].as_str().unwrap();
+        for (key, file, pointer) in [
+            ("agent_token", "consul", "/acl/tokens/agent"),
+            ("postgres_token", "postgres", "/services/0/token"),
+        ] {
+            let Some(token) = node[key].as_str() else { continue };
+            let id = format!("{name}/file:/etc/consul.d/{file}.json");
+            assert_eq!(read(&id).pointer(pointer).unwrap(), token);
+            for id in [&id, "node1/file:/etc/hacluster/consul.json"] {
+                assert!(!redact_text(&cluster.file_text(id)).contains(token), "{id}");
+            }
+            tokens.insert(token);
+        }
+    }
+    // Four agents and two members.
+    assert_eq!(tokens.len(), 6);
 }
 
 #[test]

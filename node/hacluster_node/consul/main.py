@@ -20,37 +20,27 @@ KEYRINGS = [Path("/var/lib/consul/serf", name) for name in ("local.keyring", "re
 ANONYMOUS_ACCESSOR = "00000000-0000-0000-0000-000000000002"
 INITIAL_TOKEN_DESCRIPTIONS = ("Master Token", "Initial Management Token")
 SERF_ALIVE = 1
-POLICIES = {
-    "hacluster-anonymous": """
+READ_CATALOG = """
         node_prefix "" { policy = "read" }
         service_prefix "" { policy = "read" }
-    """,
-    "hacluster-agent": """
-        node_prefix "" { policy = "write" }
-        service_prefix "" { policy = "read" }
-    """,
-    "hacluster-postgres": """
-        node_prefix "" { policy = "write" }
-        service_prefix "" { policy = "read" }
-        service "pg-primary" { policy = "write" }
-        service "pg-replica" { policy = "write" }
-    """,
-    "hacluster-service": """
+    """
+REGISTER_SERVICES = """
         agent_prefix "" { policy = "read" }
         node_prefix "" { policy = "read" }
         service_prefix "" { policy = "write" }
         service "pg-primary" { policy = "read" }
         service "pg-replica" { policy = "read" }
-    """,
-}
-TOKEN_KINDS = ("agent", "service", "postgres")
+    """
+# What a node's token of each kind may do besides reading the catalog and changing that node.
+NODE_RULES = {"agent": "", "postgres": 'service "pg-primary" { policy = "write" } service "pg-replica" { policy = "write" }'}
+NODE_PREFIXES = tuple(f"hacluster-{kind}" for kind in NODE_RULES)
 
 # The method, path and body of a request.
 Request = tuple[str, str, Any]
 
 
-def call(method: str, path: str, body: Any = None, token: str = "management_token") -> Any:
-    headers = {"X-Consul-Token": SETTINGS[token]}
+def call(method: str, path: str, body: Any = None, token: str = SETTINGS["management_token"]) -> Any:
+    headers = {"X-Consul-Token": token}
     try:
         with http_request(method, f"http://127.0.0.1:8500/v1/{path}", 30, None, body, headers) as response:
             text = response.read().decode()
@@ -65,23 +55,37 @@ def policy_names(token: Json) -> list[str]:
     return [policy["Name"] for policy in token.get("Policies") or []]
 
 
+def accounts() -> Iterator[tuple[str, str, str]]:
+    """Yields the name, the rules and the secret of each token. Its policy has the same name."""
+    yield "hacluster-service", REGISTER_SERVICES, SETTINGS["service_token"]
+    for node in SETTINGS["nodes"]:
+        for kind, rules in NODE_RULES.items():
+            if secret := node.get(f"{kind}_token"):
+                own_node = f'node "{node["name"]}" {{ policy = "write" }}'
+                yield f"hacluster-{kind}-{node['name']}", f"{READ_CATALOG}{own_node} {rules}", secret
+
+
 def policy_changes() -> Iterator[Request]:
     paths = {policy["Name"]: f"acl/policy/{policy['ID']}" for policy in call("GET", "acl/policies")}
-    for name, rules in POLICIES.items():
+    policies = {"hacluster-anonymous": READ_CATALOG} | {name: rules for name, rules, _ in accounts()}
+    for name, rules in policies.items():
         if name not in paths or call("GET", paths[name])["Rules"] != rules:
             yield "PUT", paths.get(name, "acl/policy"), {"Name": name, "Rules": rules}
+    for name, path in paths.items():
+        if name.startswith(NODE_PREFIXES) and name not in policies:
+            yield "DELETE", path, None
 
 
 def token_changes() -> Iterator[Request]:
-    """Yields the requests that create the current tokens and revoke their predecessors."""
-    missing = {f"hacluster-{kind}": SETTINGS[f"{kind}_token"] for kind in TOKEN_KINDS}
+    """Yields the requests that create the current tokens, and revoke their predecessors and those of removed nodes."""
+    missing = {name: secret for name, _, secret in accounts()}
     managed = [*missing, *INITIAL_TOKEN_DESCRIPTIONS]
     for token in call("GET", "acl/tokens"):
         path, name, policies = f"acl/token/{token['AccessorID']}", token["Description"], policy_names(token)
         if token["AccessorID"] == ANONYMOUS_ACCESSOR and "hacluster-anonymous" not in policies:
             links = [{"Name": policy} for policy in [*policies, "hacluster-anonymous"]]
             yield "PUT", path, call("GET", path) | {"Policies": links}
-        elif name in managed:
+        elif name in managed or name.startswith(NODE_PREFIXES):
             secret = call("GET", path)["SecretID"]
             if secret == missing.get(name) and name in policies:
                 del missing[name]
@@ -111,8 +115,8 @@ def apply_acl() -> None:
 
 def check_federation() -> None:
     """Checks that the tokens of the primary datacenter have been replicated to this one."""
-    for kind in ("management", *TOKEN_KINDS):
-        call("GET", "acl/token/self", token=f"{kind}_token")
+    for secret in (SETTINGS["management_token"], *(secret for _, _, secret in accounts())):
+        call("GET", "acl/token/self", token=secret)
 
 
 def check_key() -> None:

@@ -100,20 +100,30 @@ def check_pull_and_removal():
 
 
 def check_consul():
-    """Also starts from a policy with which every agent can register the primary, as an existing cluster may."""
+    """Also starts from one token with which every agent can change every node, as an existing cluster has."""
     settings = json.loads(Path("/etc/hacluster/consul.json").read_text())
-    service = json.dumps({"Node": "other", "Address": "192.168.15.101", "Service": {"Service": "pg-primary"}})
-    register = ["curl", "-f", "-XPUT", "-d", service, "http://127.0.0.1:8500/v1/catalog/register", "--oauth2-bearer"]
+    tokens = settings | settings["nodes"][0] | {"shared_token": "11111111-2222-3333-4444-555555555555"}
+
+    def register(token, node, **service):
+        entry = json.dumps({"Node": node, "Address": "192.168.15.101", **service})
+        url = "http://127.0.0.1:8500/v1/catalog/register"
+        return ["curl", "-f", "-XPUT", "-d", entry, url, "--oauth2-bearer", tokens[token]]
+
+    def create(kind, *options):
+        run("consul", "acl", kind, "create", f"-token={tokens['management_token']}", *options).check_returncode()
+
     subprocess.Popen(["consul", "agent", "-config-dir=/etc/consul.d", "-log-level=err"])
     eventually(CONSUL, "apply-acl")
-    rules = '-rules=node_prefix "" { policy = "write" } service_prefix "" { policy = "write" }'
-    widen = ["consul", "acl", "policy", "update", f"-token={settings['management_token']}", "-name=hacluster-agent"]
-    run(*widen, rules).check_returncode()
-    eventually(*register, settings["agent_token"])
+    create("policy", "-name=hacluster-agent", '-rules=node_prefix "" { policy = "write" }')
+    create("token", "-description=hacluster-agent", "-policy-name=hacluster-agent", f"-secret={tokens['shared_token']}")
+    eventually(*register("shared_token", "other"))
     for command in ("apply-acl", "check-acl", "check-federation"):
         eventually(CONSUL, command)
-    for token in ("agent_token", "postgres_token", "service_token"):
-        assert (run(*register, settings[token]).returncode == 0) == (token == "postgres_token"), token
+    for token in ("shared_token", "agent_token", "postgres_token", "service_token"):
+        assert run(*register(token, "another")).returncode, token
+        primary = register(token, "node1", Service={"Service": "pg-primary"})
+        assert (run(*primary).returncode == 0) == (token == "postgres_token"), token
+    run(*register("agent_token", "node1", NodeMeta={"changed": "yes"})).check_returncode()
     eventually("sh", "-c", "consul catalog services -node=node1 | grep pg-primary")
 
 
