@@ -57,7 +57,9 @@ pub(super) fn check_lost_certificates_are_issued_again(stage: &mut Stage, site: 
 
 /// Checks that the proxy exports each of its metrics that the alerts and the dashboard use.
 pub(super) fn check_metrics(stage: &Stage, proxy: &str) -> Result {
-    let exported = stage.lab.sh("node1", "curl -qfsS http://127.0.0.1:8405/metrics")?;
+    // A proxy exports a counter only after its first request, and either node can have the VIP.
+    let exported =
+        stage.lab.on_all(&["node1", "node2"], "curl -qfsS http://127.0.0.1:8405/metrics")?.concat();
     let playbooks = repository_root().join("playbooks");
     let queries = read(&playbooks.join("edge-metrics.toml"))? + &read(&playbooks.join("dashboards.toml"))?;
     let selectors = queries.split("{job=\"edge\"");
