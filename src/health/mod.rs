@@ -4,7 +4,7 @@
 
 mod certificates;
 pub(crate) mod disks;
-mod new_client;
+pub(crate) mod new_client;
 pub(crate) mod outages;
 pub(crate) mod reachability;
 pub(crate) mod services;

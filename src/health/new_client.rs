@@ -31,7 +31,7 @@ fn uses_vip(inventory: &Inventory, host: &Host) -> bool {
     inventory.vip.database.is_some() && host.has("keepalived")
 }
 
-pub(super) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if host.has("patroni") {
         let vip = inventory.vip.database.as_ref().filter(|_| uses_vip(inventory, host));
         let address = vip.map_or_else(|| host.address.to_string(), ToString::to_string);
@@ -97,7 +97,9 @@ pub(super) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         .map(parse)
         .collect();
     let HealthFindings { problems, unknown } = &mut section.findings;
-    let is_timeout_explained = commit_check::failure(cluster, primary).is_some();
+    let vip = cluster.inventory.vip.database.as_ref();
+    let lacks_vip = vip.is_some_and(|vip| !cluster.view.addresses.contains_key(&vip.to_string()));
+    let is_timeout_explained = lacks_vip || commit_check::failure(cluster, primary).is_some();
     if !is_timeout_explained && has_local_timeout(cluster, primary) {
         unknown.push(format!("a new connection to the primary on {primary} timed out"));
     }

@@ -12,7 +12,7 @@ use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::patroni::{self, PatroniEndpoint, PatroniFact};
 use crate::facts::services::peers::PeerFact;
 use crate::facts::{Fact, Needs, UnitFact};
-use crate::health::{build_status, complete_status, observe_with_retry, timed_out_checks};
+use crate::health::{build_status, complete_status, new_client, observe_with_retry, timed_out_checks};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::report::endpoint::EndpointStatus;
@@ -267,5 +267,21 @@ fn a_stopped_repository_server_explains_the_timeouts_of_its_clients() {
         let unknown = build_status(&workspace, &found).unknown;
         let timeout = "the query of the backup repository on n1 timed out".to_owned();
         assert_eq!(unknown.contains(&timeout), is_unknown, "{state}: {unknown:?}");
+    }
+}
+
+#[test]
+fn a_vip_that_no_node_holds_explains_the_timeout_of_a_new_client() {
+    let workspace = three_node_workspace();
+    for has_vip in [true, false] {
+        let found = observed(|all, _| {
+            let (mut needs, primary) = (Needs::default(), all.get_mut("n1").unwrap());
+            new_client::add_needs(&workspace.inventory, &workspace.hosts[0], &mut needs);
+            primary.query_statuses.extend(needs.queries.into_iter().map(|query| (query, 124)));
+            primary.identity.interfaces.retain(|_| has_vip);
+        });
+        let unknown = build_status(&workspace, &found).unknown;
+        let expected = has_vip.then_some("a new connection to the primary on n1 timed out");
+        assert_eq!(unknown, expected.as_slice());
     }
 }
