@@ -32,7 +32,10 @@ REGISTER_SERVICES = """
         service "pg-replica" { policy = "read" }
     """
 # What a node's token of each kind may do besides reading the catalog and changing that node.
-NODE_RULES = {"agent": "", "postgres": 'service "pg-primary" { policy = "write" } service "pg-replica" { policy = "write" }'}
+NODE_RULES = {
+    "agent": "",
+    "postgres": 'service "pg-primary" { policy = "write" } service "pg-replica" { policy = "write" }',
+}
 NODE_PREFIXES = tuple(f"hacluster-{kind}" for kind in NODE_RULES)
 
 # The method, path and body of a request.
