@@ -156,7 +156,7 @@ lose_site() {
     eventually prints 0 'row ' page nas write.cgi
     prints 0 "datacenter_up{datacenter=\"${SITE[$node]}\"} 0" collect consul
     lab sh node1 'echo "# edited" >>/etc/nomad.d/nomad.hcl'
-    prints 1 'nomad would lose quorum' apply
+    prints 1 "nothing was changed: without $node, nomad members restart only while all others are healthy" apply
     lab boot "$node"
     eventually prints 0 'members healthy' bash -c "hacluster status | grep 'nomad: 3 of 3'"
     apply
