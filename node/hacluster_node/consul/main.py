@@ -36,7 +36,9 @@ NODE_RULES = {
     "agent": "",
     "postgres": 'service "pg-primary" { policy = "write" } service "pg-replica" { policy = "write" }',
 }
-NODE_PREFIXES = tuple(f"hacluster-{kind}" for kind in NODE_RULES)
+OWNER_MARK = "Managed by hacluster"
+# An existing cluster may have these policies and tokens, which can change every node.
+SHARED_ACCOUNTS = ("hacluster-agent", "hacluster-postgres")
 
 # The method, path and body of a request.
 Request = tuple[str, str, Any]
@@ -73,22 +75,25 @@ def policy_changes() -> Iterator[Request]:
     policies = {"hacluster-anonymous": READ_CATALOG} | {name: rules for name, rules, _ in accounts()}
     for name, rules in policies.items():
         if name not in paths or call("GET", paths[name])["Rules"] != rules:
-            yield "PUT", paths.get(name, "acl/policy"), {"Name": name, "Rules": rules}
-    for name, path in paths.items():
-        if name.startswith(NODE_PREFIXES) and name not in policies:
-            yield "DELETE", path, None
+            yield "PUT", paths.get(name, "acl/policy"), {"Name": name, "Description": OWNER_MARK, "Rules": rules}
 
 
 def token_changes() -> Iterator[Request]:
     """Yields the requests that create the current tokens, and revoke their predecessors and those of removed nodes."""
     missing = {name: secret for name, _, secret in accounts()}
-    managed = [*missing, *INITIAL_TOKEN_DESCRIPTIONS]
+    obsolete = {
+        policy["Name"]: policy["ID"]
+        for policy in call("GET", "acl/policies")
+        if (policy["Description"] == OWNER_MARK or policy["Name"] in SHARED_ACCOUNTS)
+        and policy["Name"] not in (*missing, "hacluster-anonymous")
+    }
+    managed = [*missing, *obsolete, *INITIAL_TOKEN_DESCRIPTIONS]
     for token in call("GET", "acl/tokens"):
         path, name, policies = f"acl/token/{token['AccessorID']}", token["Description"], policy_names(token)
         if token["AccessorID"] == ANONYMOUS_ACCESSOR and "hacluster-anonymous" not in policies:
             links = [{"Name": policy} for policy in [*policies, "hacluster-anonymous"]]
             yield "PUT", path, call("GET", path) | {"Policies": links}
-        elif name in managed or name.startswith(NODE_PREFIXES):
+        elif name in managed:
             secret = call("GET", path)["SecretID"]
             if secret == missing.get(name) and name in policies:
                 del missing[name]
@@ -96,6 +101,8 @@ def token_changes() -> Iterator[Request]:
                 yield "DELETE", path, None
     for name, secret in missing.items():
         yield "PUT", "acl/token", {"Description": name, "SecretID": secret, "Policies": [{"Name": name}]}
+    for identifier in obsolete.values():
+        yield "DELETE", f"acl/policy/{identifier}", None
 
 
 def check_acl() -> None:

@@ -117,8 +117,15 @@ def check_consul():
     create("policy", "-name=hacluster-agent", '-rules=node_prefix "" { policy = "write" }')
     create("token", "-description=hacluster-agent", "-policy-name=hacluster-agent", f"-secret={tokens['shared_token']}")
     eventually(*register("shared_token", "other"))
+    removed, own = "hacluster-agent-removed", "hacluster-postgres-exporter"
+    for name, description in ((removed, "Managed by hacluster"), (own, "The user's")):
+        create("policy", f"-name={name}", f"-description={description}", '-rules=operator = "read"')
+        create("token", f"-description={name}", f"-policy-name={name}")
     for command in ("apply-acl", "check-acl", "check-federation"):
         eventually(CONSUL, command)
+    for kind in ("policy", "token"):
+        listed = run("consul", "acl", kind, "list", f"-token={tokens['management_token']}").stdout
+        assert own in listed and removed not in listed, kind
     for token in ("shared_token", "agent_token", "postgres_token", "service_token"):
         assert run(*register(token, "another")).returncode, token
         primary = register(token, "node1", Service={"Service": "pg-primary"})
