@@ -31,10 +31,11 @@ REGISTER_SERVICES = """
         service "pg-primary" { policy = "read" }
         service "pg-replica" { policy = "read" }
     """
+WRITE = '{ policy = "write" }'
 # What a node's token of each kind may do besides reading the catalog and changing that node.
 NODE_RULES = {
     "agent": "",
-    "postgres": 'service "pg-primary" { policy = "write" } service "pg-replica" { policy = "write" }',
+    "postgres": f'service "pg-primary" {WRITE} service "pg-replica" {WRITE}',
 }
 OWNER_MARK = "Managed by hacluster"
 # An existing cluster may have these policies and tokens, which can change every node.
@@ -66,7 +67,7 @@ def accounts() -> Iterator[tuple[str, str, str]]:
     for node in SETTINGS["nodes"]:
         for kind, rules in NODE_RULES.items():
             if secret := node.get(f"{kind}_token"):
-                own_node = f'node "{node["name"]}" {{ policy = "write" }}'
+                own_node = f'node "{node["name"]}" {WRITE}'
                 yield f"hacluster-{kind}-{node['name']}", f"{READ_CATALOG}{own_node} {rules}", secret
 
 
