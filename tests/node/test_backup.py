@@ -209,3 +209,11 @@ def test_a_hanging_repository_does_not_hide_earlier_problems(run, monkeypatch, c
     with pytest.raises(SystemExit, match=r"^$"):
         status.main(SETTINGS | {"data": "/data", "takes_backups": True})
     assert capsys.readouterr().out == "wrong archiving\nincomplete\n"
+
+
+@pytest.mark.parametrize("verify", [VALID, "No usable backup.info file"])
+def test_an_unreadable_repository_expires_nothing_and_says_so(run, verify):
+    info = json.dumps([{"backup": [], "db": [], "status": {"code": 99, "message": "unable to load info file"}}])
+    succeeded, output, calls = run("expire", info=info, verify=verify)
+    assert "cold: nothing was removed" in output and "unable to load info file" in output
+    assert not succeeded and not has_expired(calls)

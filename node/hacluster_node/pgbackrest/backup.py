@@ -216,7 +216,10 @@ class Stanza:
 
     def expire(self) -> list[str]:
         """Removes corrupt, superseded and expired backups. The newest good full backup and all later WAL are kept."""
-        (states, problems), backups = self.verify(), list_backups(self.option)
+        try:
+            (states, problems), backups = self.verify(), list_backups(self.option)
+        except Failure as failure:
+            raise Failure(f"{self.name}: nothing was removed: {failure}") from None
         damaged = {backup["label"] for backup in backups if backup["is_damaged"]}
         # Problems of older backups do not prevent their removal.
         if valid := {label for label, state in states.items() if state == "valid" and label.endswith("F")} - damaged:
