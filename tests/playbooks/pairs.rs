@@ -9,6 +9,7 @@ mod factors;
 mod ignored_keys;
 mod project;
 mod refusals;
+mod removals;
 mod rendering;
 
 use std::collections::BTreeSet;

@@ -183,6 +183,12 @@ interrupt_primary() {
     stop_writers '.timelines == 2 and .late == 0'
 }
 
+become_asynchronous() {
+    sed -i '/^\[postgres\]/a synchronous = false' cluster.toml
+    apply
+    eventually prints 0 'async async async' sql_on "$(primary)" "select string_agg(sync_state, ' ') from pg_stat_replication"
+}
+
 frozen_primaries() {
     local node began
     began=$(date -u +%FT%TZ)

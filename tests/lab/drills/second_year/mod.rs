@@ -37,7 +37,7 @@ pub const DRILLS: &[Drill] = &[
         |stage| run(stage, "short_lived_primaries duplicate_partial_file"),
     ),
     drill("asynchronous-split-brain", "a former primary acknowledges no commit through the VIP", |stage| {
-        run(stage, "frozen_primaries isolated_primary stalled_patroni")
+        run(stage, "become_asynchronous frozen_primaries isolated_primary stalled_patroni")
     }),
     drill("hidden-faults", "status names each fault, and its command repairs it", |stage| {
         run(
