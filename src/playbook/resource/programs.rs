@@ -99,8 +99,8 @@ impl ResourceKind for Programs {
 }
 
 impl Removable for Programs {
-    /// The commands that remove other resources may run the programs.
+    /// The commands that remove other resources may run the programs, which must go no later than Python.
     fn removal_policy(&self) -> RemovalPolicy {
-        RemovalPolicy::InStage(RemovalStage::Directories)
+        RemovalPolicy::InStage(RemovalStage::Packages)
     }
 }
