@@ -71,9 +71,8 @@ const FAULTS: [BackupFault; 5] = [
     },
     BackupFault {
         name: "a clock two days ahead",
-        inject: "mv /usr/bin/date /usr/bin/date.real
-            printf '#!/bin/sh\\nexec /usr/bin/date.real -d \"+2 days\" \"$@\"\\n' >/usr/bin/date; chmod 755 /usr/bin/date",
-        undo: "mv /usr/bin/date.real /usr/bin/date",
+        inject: "echo 'import time; time.time = lambda real=time.time: real() + 2 * 86400' >/usr/lib/python3/dist-packages/clock.pth",
+        undo: "rm /usr/lib/python3/dist-packages/clock.pth",
         expected: &[(EXPIRE, 1, "the clocks of this node and node1 are 1728")],
     },
 ];
