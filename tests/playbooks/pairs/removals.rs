@@ -21,7 +21,7 @@ fn ledgers(resources: &[Resource]) -> BTreeMap<&str, Ledger> {
     let mut ledgers = BTreeMap::new();
     for resource in resources {
         let Some(owned) = OwnedResource::new(resource, &Change::Create(Vec::new()), None) else { continue };
-        for host in resource.hosts.iter() {
+        for host in &resource.hosts {
             let ledger = ledgers.entry(host.as_str()).or_insert_with(|| Ledger::new(CLUSTER, String::new()));
             ledger.owned.insert(resource.id.to_string(), owned.clone());
         }
