@@ -53,13 +53,12 @@ fn every_inventory_can_be_destroyed_and_changed_into_the_next() {
             expand(&playbooks, &inventory.context(), &Renderer::new(None, None)).unwrap(),
         )
     });
-    let errors =
-        map_in_parallel(&Vec::from_iter(clusters.array_windows()), |[(old, before), (new, after)]| {
-            [("nothing", &[][..]), (new, after)].map(|(new, after)| {
-                ordering_error(before, after, &playbooks)
-                    .map(|error| format!("{error}\nfrom {old}\nto {new}"))
-            })
-        });
+    let changes = Vec::from_iter(clusters.iter().zip(clusters.iter().cycle().skip(1)));
+    let errors = map_in_parallel(&changes, |((old, before), (new, after))| {
+        [("nothing", &[][..]), (new, after)].map(|(new, after)| {
+            ordering_error(before, after, &playbooks).map(|error| format!("{error}\nfrom {old}\nto {new}"))
+        })
+    });
     let errors: Vec<String> = errors.into_iter().flatten().flatten().collect();
     assert!(errors.is_empty(), "{}", errors.join("\n\n"));
 }
