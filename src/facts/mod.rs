@@ -93,6 +93,8 @@ pub struct Facts {
     pub lan: Option<Fact<LanFact>>,
     /// Whether the probe ran in a read-only mount namespace.
     pub is_protected: bool,
+    /// Whether a section of the probe, or one of its commands, exceeded its time limit.
+    pub has_timed_out: bool,
 }
 
 impl Facts {
@@ -135,6 +137,7 @@ impl Facts {
         self.services.merge(newer.services);
         self.lan = newer.lan.or(self.lan.take());
         self.is_protected = newer.is_protected;
+        self.has_timed_out = newer.has_timed_out;
     }
 }
 

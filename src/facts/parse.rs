@@ -30,6 +30,11 @@ impl<'a> OutputSection<'a> {
         self.body.lines().filter(|line| !line.is_empty())
     }
 
+    fn has_timed_out(&self, nonce: &str) -> bool {
+        let item_status = |row: &str| row.strip_prefix(nonce)?.strip_prefix(" done ")?.parse().ok();
+        self.rows().filter_map(item_status).chain([self.status]).any(|status| TIMED_OUT.contains(&status))
+    }
+
     /// Returns the reason why a `key` without a row is unreadable, or `None` if it is absent.
     ///
     /// `ok_statuses` are the exit statuses of a completed lookup, and `errors` are the error lines
@@ -68,6 +73,7 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
         groups: parse_keyed_section(&needs.groups, get("groups"), &GETENT_STATUSES, lines::parse_group_row),
         sysctls: parse_lookup_section(&needs.sysctls, get("sysctls"), lines::parse_sysctl_row),
         units: parse_units(&needs.units, get("units")),
+        has_timed_out: sections.values().any(|section| section.has_timed_out(nonce)),
         ..Facts::default()
     };
     facts.contents = parse_items(&needs.contents, get("contents"), nonce, |text| Some(text.to_owned()));

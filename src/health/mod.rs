@@ -44,14 +44,15 @@ pub(crate) async fn observe_status(
     Ok((complete_status(workspace, &observed, endpoints), reachability_exit(&observed)))
 }
 
-/// Runs `observe`, and repeats it once if a health check timed out. On a small node, the probe's own processes can
-/// delay a check beyond its limit.
+/// Runs `observe`, and repeats it once if a reading or a health check timed out. On a small node, the probe's own
+/// processes can delay a check beyond its limit.
 pub(crate) async fn observe_with_retry(
     workspace: &Workspace,
     mut observe: impl AsyncFnMut() -> Result<ObservedState, Failure>,
 ) -> Result<ObservedState, Failure> {
     let observed = observe().await?;
-    let has_timeout = timed_out_checks(&observed, &build_status(workspace, &observed)).next().is_some();
+    let has_timeout = observed.facts.values().any(|facts| facts.has_timed_out)
+        || timed_out_checks(&observed, &build_status(workspace, &observed)).next().is_some();
     if has_timeout { observe().await } else { Ok(observed) }
 }
 

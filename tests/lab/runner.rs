@@ -216,11 +216,8 @@ pub fn catch_panic<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
     })
 }
 
+/// Prints the error last, because CI services show only the end of a long log.
 fn print_diagnostics(stage: &Stage, name: &str, error: &str) {
-    eprintln!("\n##### {name} failed\n{error}");
-    if let Some(last) = &stage.last_output {
-        eprintln!("\n##### the last command of the product\n{}", last.describe());
-    }
     match stage.lab.status() {
         Ok(Some(status)) => {
             eprintln!("\n##### the hosts\n{status}\n{}", stage.lab.recent_logs());
@@ -228,4 +225,8 @@ fn print_diagnostics(stage: &Stage, name: &str, error: &str) {
         Ok(None) => eprintln!("\n##### the lab is down"),
         Err(error) => eprintln!("\n##### {error}"),
     }
+    if let Some(last) = &stage.last_output {
+        eprintln!("\n##### the last command of the product\n{}", last.describe());
+    }
+    eprintln!("\n##### {name} failed\n{error}");
 }

@@ -11,7 +11,7 @@ use crate::connection::peer_probe;
 use crate::facts::services::etcd::{self, EtcdEndpoint, EtcdFact};
 use crate::facts::services::patroni::{self, PatroniEndpoint, PatroniFact};
 use crate::facts::services::peers::PeerFact;
-use crate::facts::{Fact, Needs, UnitFact};
+use crate::facts::{Fact, Needs, UnitFact, parse_facts};
 use crate::health::{build_status, complete_status, new_client, observe_with_retry, timed_out_checks};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
@@ -217,6 +217,27 @@ async fn only_a_timeout_is_probed_again_and_only_once() {
         };
         observe_with_retry(&three_node_workspace(), observe).await.unwrap();
         assert_eq!(probes, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_reading_that_timed_out_is_probed_again() {
+    let section =
+        |name: &str, body: &str, status: i32| format!("N begin {name}\n{body}\nN end {name} {status}\n");
+    let required = ["identity", "debts", "ledger"].map(|name| section(name, "", 0)).concat();
+    for (last, expected) in [
+        (section("hashes", "", 124), 2),
+        (section("checks", "N item 0\n\nN done 137", 0), 2),
+        (section("checks", "N item 0\ndone 124\nN done 1", 0), 1),
+    ] {
+        let facts = parse_facts(&format!("{required}{last}"), &Needs::default(), "N").unwrap();
+        let mut probes = 0;
+        let observe = async || {
+            probes += 1;
+            Ok(observed(|all, _| all.get_mut("n1").unwrap().has_timed_out = facts.has_timed_out))
+        };
+        observe_with_retry(&three_node_workspace(), observe).await.unwrap();
+        assert_eq!(probes, expected, "{last}");
     }
 }
 
