@@ -93,7 +93,7 @@ pub struct Facts {
     pub lan: Option<Fact<LanFact>>,
     /// Whether the probe ran in a read-only mount namespace.
     pub is_protected: bool,
-    /// Whether a section of the probe, or one of its commands, exceeded its time limit.
+    /// Whether a part of the probe other than `checks` exceeded its time limit.
     pub has_timed_out: bool,
 }
 
@@ -110,6 +110,11 @@ impl Facts {
 
     pub(crate) fn has_query_timed_out(&self, query: &str) -> bool {
         self.query_statuses.get(query).is_some_and(|status| reading::TIMED_OUT.contains(status))
+    }
+
+    pub(crate) fn checks_without_result(&self) -> impl Iterator<Item = &String> {
+        let is_timeout = |fact: &Fact<i32>| fact.present().is_some_and(|status| reading::is_timeout(*status));
+        self.checks.iter().filter(move |(_, fact)| is_timeout(fact)).map(|(command, _)| command)
     }
 
     /// Updates these facts from a newer probe. Facts that the newer probe did not request are kept.

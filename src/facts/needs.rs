@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Facts;
 use super::check::Check;
 use super::lan::LanNeeds;
 use super::task::Task;
@@ -133,6 +134,28 @@ impl Needs {
     pub fn is_local(&self) -> bool {
         let command_count = self.checks.len() + self.confined.len() + self.queries.len();
         command_count == 0 && self.services == ServiceNeeds::default() && self.lan.is_none()
+    }
+
+    /// Returns the needs of a second probe, after the first one has returned `facts`. If only checks have timed out,
+    /// it omits everything else, so that it does not delay them again.
+    #[must_use]
+    pub(crate) fn to_repeat(&self, facts: &Facts) -> Self {
+        if facts.has_timed_out {
+            return self.clone();
+        }
+        let mut needs = self.clone().only_group_health();
+        needs.launchers.clone_from(&self.launchers);
+        needs.protected_checks.clone_from(&self.protected_checks);
+        for command in facts.checks_without_result() {
+            match self.declared_checks.get(command) {
+                Some(check) => needs.add_check(check),
+                None => needs.checks.extend(self.checks.get(command).cloned()),
+            }
+            needs
+                .confined
+                .extend(self.confined.get_key_value(command).map(|(key, value)| (key.clone(), *value)));
+        }
+        needs
     }
 
     /// Keeps only the service facts that describe the health of groups and their members.

@@ -73,7 +73,9 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
         groups: parse_keyed_section(&needs.groups, get("groups"), &GETENT_STATUSES, lines::parse_group_row),
         sysctls: parse_lookup_section(&needs.sysctls, get("sysctls"), lines::parse_sysctl_row),
         units: parse_units(&needs.units, get("units")),
-        has_timed_out: sections.values().any(|section| section.has_timed_out(nonce)),
+        has_timed_out: sections
+            .iter()
+            .any(|(name, section)| *name != "checks" && section.has_timed_out(nonce)),
         ..Facts::default()
     };
     facts.contents = parse_items(&needs.contents, get("contents"), nonce, |text| Some(text.to_owned()));

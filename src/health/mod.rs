@@ -44,16 +44,23 @@ pub(crate) async fn observe_status(
     Ok((complete_status(workspace, &observed, endpoints), reachability_exit(&observed)))
 }
 
-/// Runs `observe`, and repeats it once if a reading or a health check timed out. On a small node, the probe's own
-/// processes can delay a check beyond its limit.
+/// Runs `observe` for `needs`, and once more for whatever timed out. On a small node, the probe's own processes can
+/// delay a check beyond its limit.
 pub(crate) async fn observe_with_retry(
-    workspace: &Workspace,
-    mut observe: impl AsyncFnMut() -> Result<ObservedState, Failure>,
+    needs: &BTreeMap<String, Needs>,
+    mut observe: impl AsyncFnMut(&BTreeMap<String, Needs>) -> Result<ObservedState, Failure>,
 ) -> Result<ObservedState, Failure> {
-    let observed = observe().await?;
-    let has_timeout = observed.facts.values().any(|facts| facts.has_timed_out)
-        || timed_out_checks(&observed, &build_status(workspace, &observed)).next().is_some();
-    if has_timeout { observe().await } else { Ok(observed) }
+    let mut observed = observe(needs).await?;
+    let is_incomplete = |facts: &Facts| facts.has_timed_out || facts.checks_without_result().next().is_some();
+    if observed.facts.values().any(is_incomplete) || !observed.view.services.timed_out_members().is_empty() {
+        let no_facts = Facts::default();
+        let to_repeat = |(host, needs): (&String, &Needs)| {
+            (host.clone(), needs.to_repeat(observed.facts.get(host).unwrap_or(&no_facts)))
+        };
+        let repeated = observe(&needs.iter().map(to_repeat).collect()).await?;
+        observed.update(repeated.facts, repeated.view.now);
+    }
+    Ok(observed)
 }
 
 /// Returns the status from the hosts' own facts and from the connections between the hosts.

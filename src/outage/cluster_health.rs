@@ -77,8 +77,8 @@ impl<'a> ClusterHealth<'a> {
         for needs in needs.values_mut() {
             needs.queries.insert(running_backups::query());
         }
-        let observe = async || connect::observe(workspace, probers, &needs, &()).await;
-        let observed = health::observe_with_retry(workspace, observe).await?;
+        let observe = async |needs: &_| connect::observe(workspace, probers, needs, &()).await;
+        let observed = health::observe_with_retry(&needs, observe).await?;
         if !kind.is_reboot() {
             return Ok(Self::new(workspace, observed));
         }

@@ -9,7 +9,7 @@ use crate::connection::connect;
 use crate::exec::{EventSink, HostResults};
 use crate::facts::Needs;
 use crate::facts::group_member::GroupMember;
-use crate::health::services;
+use crate::health::{observe_with_retry, services};
 use crate::plan::ObservedState;
 use crate::playbook::expand::{Resource, needs};
 use crate::playbook::resource::{Kind, LiveQuery};
@@ -55,7 +55,7 @@ fn service_commands(kind: &Kind) -> Vec<String> {
     }
 }
 
-/// Probes the nodes once, for the plan and for the health checks. Unless `trusts_all` is set, guards run only on
+/// Probes the nodes for the plan and for the health checks. Unless `trusts_all` is set, guards run only on
 /// nodes where write protection works.
 pub(crate) async fn observe(
     workspace: &Workspace,
@@ -63,7 +63,8 @@ pub(crate) async fn observe(
     trusts_all: bool,
     sink: &dyn EventSink,
 ) -> Result<ObservedState, Failure> {
-    connect::observe(workspace, reached, &safe_needs(workspace, trusts_all), sink).await
+    let observe = async |needs: &_| connect::observe(workspace, reached, needs, sink).await;
+    observe_with_retry(&safe_needs(workspace, trusts_all), observe).await
 }
 
 pub(crate) fn safe_needs(workspace: &Workspace, trusts_all: bool) -> BTreeMap<String, Needs> {

@@ -163,8 +163,7 @@ fn check(
     let read = block_on(async {
         let reached =
             connect::connect_probers_lazily(&workspace, &managed_host_names(&workspace), &reporter).await?;
-        let observe = async || guards::observe(&workspace, &reached, args.trust_guards, &reporter).await;
-        let mut observed = health::observe_with_retry(&workspace, observe).await?;
+        let mut observed = guards::observe(&workspace, &reached, args.trust_guards, &reporter).await?;
         connect::check_single_cluster(&observed)?;
         add_and_probe_orphans(&mut workspace, &mut observed, &reached, false, &reporter).await?;
         workspace.check_selection(&selection, observed.unreachable.keys())?;

@@ -211,33 +211,54 @@ fn members_whose_check_timed_out_are_unknown() {
 async fn only_a_timeout_is_probed_again_and_only_once() {
     for (curl_status, expected) in [(28, 2), (7, 1)] {
         let mut probes = 0;
-        let observe = async || {
+        let observe = async |_: &_| {
             probes += 1;
             Ok(with_failed_requests(&["n1"], curl_status))
         };
-        observe_with_retry(&three_node_workspace(), observe).await.unwrap();
+        observe_with_retry(&BTreeMap::new(), observe).await.unwrap();
         assert_eq!(probes, expected);
     }
 }
 
 #[tokio::test]
-async fn a_reading_that_timed_out_is_probed_again() {
-    let section =
-        |name: &str, body: &str, status: i32| format!("N begin {name}\n{body}\nN end {name} {status}\n");
-    let required = ["identity", "debts", "ledger"].map(|name| section(name, "", 0)).concat();
-    for (last, expected) in [
-        (section("hashes", "", 124), 2),
-        (section("checks", "N item 0\n\nN done 137", 0), 2),
-        (section("checks", "N item 0\ndone 124\nN done 1", 0), 1),
+async fn a_second_probe_repeats_only_what_timed_out() {
+    let checks = |commands: &[&str]| Needs {
+        checks: commands.iter().map(|&c| c.into()).collect(),
+        ..Needs::default()
+    };
+    let mut needs = checks(&["quick", "slow"]);
+    needs.add_file("/etc/a");
+    let output = |hashes: i32, slow: i32| {
+        let items = format!("N item 0\n\nN done 0\nN item 1\n\nN done {slow}");
+        [
+            ("identity", "", 0),
+            ("debts", "", 0),
+            ("ledger", "", 0),
+            ("hashes", "", hashes),
+            ("checks", &items, 0),
+        ]
+        .map(|(name, body, status)| format!("N begin {name}\n{body}\nN end {name} {status}\n"))
+        .concat()
+    };
+    for (first, expected) in [
+        (output(0, 1), None),
+        (output(0, 124), Some(checks(&["slow"]))),
+        (output(0, 28), Some(checks(&["slow"]))),
+        (output(124, 1), Some(needs.clone())),
     ] {
-        let facts = parse_facts(&format!("{required}{last}"), &Needs::default(), "N").unwrap();
-        let mut probes = 0;
-        let observe = async || {
-            probes += 1;
-            Ok(observed(|all, _| all.get_mut("n1").unwrap().has_timed_out = facts.has_timed_out))
+        let mut requests = Vec::new();
+        let observe = async |all: &BTreeMap<String, Needs>| {
+            let text = if requests.is_empty() { first.clone() } else { output(0, 1) };
+            requests.push(all["n1"].clone());
+            let mut facts = parse_facts(&text, &needs, "N").unwrap();
+            facts.checks.retain(|command, _| all["n1"].checks.contains(command));
+            Ok(ObservedState::new([("n1".to_owned(), facts)].into(), BTreeMap::new(), 0))
         };
-        observe_with_retry(&three_node_workspace(), observe).await.unwrap();
-        assert_eq!(probes, expected, "{last}");
+        let found = observe_with_retry(&needs.on(&["n1"]), observe).await.unwrap();
+        assert_eq!(requests.get(1), expected.as_ref(), "{first}");
+        let facts = &found.facts["n1"];
+        assert_eq!(Vec::from_iter(facts.checks.values()), [&Fact::Present(0), &Fact::Present(1)]);
+        assert_eq!(facts.hashes["/etc/a"], Fact::Absent);
     }
 }
 
