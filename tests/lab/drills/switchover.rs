@@ -125,6 +125,9 @@ fn measure_abandoned_pause(stage: &Stage, pool: &SqlClient) -> Result<f64> {
     stage.lab.sh("nas", "pgbouncer-pause")?;
     let began = Instant::now();
     wait_for("the end of the pause", seconds(25), seconds(1), || pool.run("select 1"))?;
-    ensure!(began.elapsed().as_secs() >= 10, "the pool did not pause");
-    Ok(began.elapsed().as_secs_f64())
+    let paused = began.elapsed().as_secs_f64();
+    // The pause waits 1 s, and then for 5 s on a clock with whole seconds.
+    ensure!((4.0..10.0).contains(&paused), "the pause took {paused:.1} s");
+    stage.lab.sh("nas", "journalctl -u pgbouncer-pause -g 'because no switchover has begun'")?;
+    Ok(paused)
 }
