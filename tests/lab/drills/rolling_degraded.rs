@@ -103,6 +103,12 @@ fn member_dies_during_roll(stage: &mut Stage) -> Result<String> {
         first_finished_etcd_step(stage)
     })?;
     let (host, victim) = parse_etcd_step(&first).ok_or_else(|| format!("{first} is not a member"))?;
+    // Until then, a poll that began before the kill could still allow the next restart.
+    wait_for("the second member", seconds(90), Duration::from_millis(50), || {
+        let is_second = |step: &String| parse_etcd_step(step).is_some_and(|(_, unit)| unit != victim);
+        ensure!(started_steps(stage)?.iter().any(is_second), "it has not begun");
+        Ok(())
+    })?;
     stage.allow_outage(host);
     stage
         .lab
