@@ -50,14 +50,16 @@ const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 fn member_down_before_roll(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
+    let show_start = "cd /; runuser -u postgres -- psql -XAtc 'select pg_postmaster_start_time()'";
+    let start_times = |stage: &Stage| stage.lab.on_all(&["node1", "node2", "node3"], show_start);
+    let before = start_times(stage)?;
     stage.lab.control(&["kill", "nas"])?;
     let preset = "preset  = \"fast\"";
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
     let applied = stage.expect(1, &APPLY)?;
     let expected = "nothing was changed: without nas,";
     ensure!(applied.combined().contains(expected), "'{expected}' is missing: {}", applied.describe());
-    let restarted = restart_order(&started_steps(stage)?);
-    ensure!(restarted.is_empty(), "{restarted:?} were restarted: {}", applied.describe());
+    ensure!(start_times(stage)? == before, "a member was restarted: {}", applied.describe());
     stage.lab.control(&["boot", "nas"])?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
     stage.expect(0, &APPLY)?;
