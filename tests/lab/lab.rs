@@ -177,7 +177,9 @@ impl Lab {
             journalctl --no-pager -q -o short-precise -n 15 -u k3s
             tail -qn 8 /var/log/pods/metallb-system_speaker-*/speaker/*.log 2>/dev/null
             timeout 8 kubectl events -A --types=Warning | tail -n 12
-            systemctl --failed --no-legend --plain | sed 's/^/failed unit: /'";
+            for unit in $(systemctl --failed --no-legend --plain | cut -d' ' -f1); do
+                echo failed unit: $unit; journalctl --no-pager -q -o short-precise -n 8 -u $unit
+            done";
         let script = format!("{{ {script}; }} 2>/dev/null | cut -c-240");
         let tail = |host: &str| match self.try_sh(host, seconds(20), &script) {
             Ok(output) => format!("=== {host}\n{}", output.combined()),

@@ -19,6 +19,7 @@ case "$*" in
 server-ping*) ! grep -qsF -- "$3" down ;;
 *--reset-pg*" backup") ! test -e slow || exit 56 ;;
 *verify) cat verify ;;
+*--type=incr*) test "$(grep -c ' backup$' log)" -gt "$(cat failures)" || exit 57 ;;
 *" backup") ! { cat lock && rm lock; } 2>/dev/null || exit 50 ;;
 esac
 """
@@ -95,6 +96,23 @@ def test_a_backup_does_not_wait_for_an_unreachable_member(run):
     assert backups() == [whole]
     assert backups(down="192.168.15.102") == [without]
     assert backups(down="192.168.15.102", slow="") == [without, whole]
+
+
+@pytest.mark.parametrize(
+    ("timelines", "failures", "expected"),
+    [
+        ([1, 2, 2, 2], 1, (True, 2)),
+        ([1, None, 2, 2], 1, (True, 2)),
+        ([1, 1], 1, (False, 1)),
+        ([None, None], 1, (False, 1)),
+        ([1, 2, 2, 2, 3, 3], 9, (False, 3)),
+    ],
+)
+def test_a_backup_is_repeated_only_if_its_primary_has_changed(run, monkeypatch, timelines, failures, expected):
+    states = iter({"postmaster_start_time": "", "timeline": timeline} if timeline else {} for timeline in timelines)
+    monkeypatch.setattr(backup, "request_members", lambda *_: [{}, next(states)])
+    has_succeeded, _, calls = run("incr", failures=str(failures))
+    assert (has_succeeded, sum(call.endswith(" backup") for call in calls)) == expected
 
 
 @pytest.mark.parametrize(

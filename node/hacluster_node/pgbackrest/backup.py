@@ -15,7 +15,7 @@ from contextlib import suppress
 from itertools import dropwhile
 from pathlib import Path
 
-from hacluster_node.common import Failure, Json, attempts, capture, execute, exit_on, read_object
+from hacluster_node.common import Failure, Json, attempts, capture, execute, exit_on, read_object, wait_until
 from hacluster_node.patroni.client import is_primary
 from hacluster_node.postgres.wal import SegmentSize
 from hacluster_node.systemd import DAY
@@ -29,6 +29,7 @@ OTHER_DATABASE, LOCKED, NO_PRIMARY = 28, 50, 56
 TEMPORARY = (49, LOCKED, NO_PRIMARY, 82, 87)
 LOCK_SECONDS = 20 * 3600
 MAX_CLOCK_OFFSET = 600
+MAX_REPETITIONS, FAILOVER_SECONDS = 2, 120
 
 
 class CommandError(Failure):
@@ -140,6 +141,23 @@ class Stanza:
                 return self.call(*command)
             raise
 
+    def primary(self) -> list[tuple[str, int]]:
+        """Identifies the running primary by values that a promotion or a restart changes."""
+        states = request_members(self.settings, "/primary", ssl._create_unverified_context(), 2)
+        return [(state["postmaster_start_time"], state["timeline"]) for state in states if "timeline" in state]
+
+    def take_across_failovers(self, kind: str) -> str:
+        """A backup fails with its primary, and the next one may be a week away. Only a repository host can follow."""
+        for _ in range(MAX_REPETITIONS if self.is_cluster and self.settings["is_repository_host"] else 0):
+            before = self.primary()
+            try:
+                return self.take(kind)
+            except CommandError as error:
+                if self.primary() == before or not wait_until(self.primary, FAILOVER_SECONDS, 2):
+                    raise
+                print(f"{error}\nrepeating the backup, because the primary has changed", flush=True)
+        return self.take(kind)
+
     def missing_wal(self, label: str | None) -> list[str]:
         info, gaps = read_info(self.option), list[str]()
         listing = execute(
@@ -205,7 +223,7 @@ class Stanza:
         """Takes a backup, which is a full one if the last full backup is corrupt."""
         fulls = [backup for backup in read_info(self.option)["backups"] if backup["kind"] == "full"]
         kind = "full" if fulls and fulls[-1]["is_corrupt"] else kind
-        print(self.take(kind), end="", flush=True)
+        print(self.take_across_failovers(kind), end="", flush=True)
         problems = self.damage()
         if kind == "full" and (problems := problems + self.verify()[1] + self.clock_problems()):
             problems.insert(0, "no old backups were expired:")

@@ -13,5 +13,12 @@ pub const DRILLS: &[Drill] = &[Drill {
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "apply installs a cluster on a node with a tenth of a core, or names the key that lets it",
-    run: |stage| scenario::run(stage, "slow_node", "prepare install converged longer_probes", seconds(3000)),
+    run: |stage| {
+        scenario::run(
+            stage,
+            "slow_node",
+            "prepare install converged longer_probes interrupted_backup",
+            seconds(3000),
+        )
+    },
 }];

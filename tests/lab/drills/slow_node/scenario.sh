@@ -25,6 +25,21 @@ converged() {
     eventually hacluster status
 }
 
+# The backup is frozen once it has begun, so that it cannot end before the switchover.
+interrupted_backup() {
+    local unit=pgbackrest-backup@full log=/var/log/pgbackrest/cold-backup.log
+    lab cpu node1 200
+    lab sh node3 "while systemctl list-jobs | grep -q $unit; do sleep 1; done; : >$log
+        systemctl start --no-block $unit
+        timeout 120 sh -c 'until grep -q \"backup start archive\" $log; do sleep 0.05; done'
+        systemctl kill -s STOP $unit"
+    lab sh node3 'patronictl -c /etc/patroni/config.yml switchover --force'
+    lab sh node3 "systemctl kill -s CONT $unit"
+    eventually lab sh node3 "! systemctl list-jobs | grep -q $unit"
+    prints 0 'because the primary has changed' lab sh node3 "journalctl -o cat --invocation 0 -u $unit"
+    eventually hacluster status
+}
+
 # A guard that takes 12 s stands for a node that is slower still.
 longer_probes() {
     mkdir -p new/playbooks
