@@ -50,14 +50,16 @@ const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 fn member_down_before_roll(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
+    let show_start = "cd /; runuser -u postgres -- psql -XAtc 'select pg_postmaster_start_time()'";
+    let start_times = |stage: &Stage| stage.lab.on_all(&["node1", "node2", "node3"], show_start);
+    let before = start_times(stage)?;
     stage.lab.control(&["kill", "nas"])?;
     let preset = "preset  = \"fast\"";
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
     let applied = stage.expect(1, &APPLY)?;
     let expected = "nothing was changed: without nas,";
     ensure!(applied.combined().contains(expected), "'{expected}' is missing: {}", applied.describe());
-    let restarted = restart_order(&started_steps(stage)?);
-    ensure!(restarted.is_empty(), "{restarted:?} were restarted: {}", applied.describe());
+    ensure!(start_times(stage)? == before, "a member was restarted: {}", applied.describe());
     stage.lab.control(&["boot", "nas"])?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
     stage.expect(0, &APPLY)?;
@@ -103,6 +105,12 @@ fn member_dies_during_roll(stage: &mut Stage) -> Result<String> {
         first_finished_etcd_step(stage)
     })?;
     let (host, victim) = parse_etcd_step(&first).ok_or_else(|| format!("{first} is not a member"))?;
+    // Until then, a poll that began before the kill could still allow the next restart.
+    wait_for("the second member", seconds(90), Duration::from_millis(50), || {
+        let is_second = |step: &String| parse_etcd_step(step).is_some_and(|(_, unit)| unit != victim);
+        ensure!(started_steps(stage)?.iter().any(is_second), "it has not begun");
+        Ok(())
+    })?;
     stage.allow_outage(host);
     stage
         .lab
