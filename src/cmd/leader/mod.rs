@@ -87,7 +87,7 @@ async fn send_request(
     let (reached, mut observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     let probers = connect::probers_for(&reached);
     if let LeaderAction::Switchover(to) = action {
-        candidates::wait_for_lag(ui, to, &probers, &needs, &mut observed).await;
+        candidates::wait_for_candidate(ui, to, &probers, &needs, &mut observed).await;
     }
     let mut members = workspace.names_with_role("patroni");
     members.retain(|name| reached.ok.contains_key(*name));

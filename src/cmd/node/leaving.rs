@@ -40,7 +40,8 @@ impl<'a> LeavingNode<'a> {
     async fn wait_for_successor(&mut self, ui: &Ui, workspace: &Workspace, probers: &HostResults<Prober>) {
         let observed = &mut self.health.observed;
         if GroupId::PATRONI.plan_handover(&self.host.name, None, &observed.view).is_err() {
-            candidates::wait_for_lag(ui, None, probers, &health::group_needs(workspace), observed).await;
+            candidates::wait_for_candidate(ui, None, probers, &health::group_needs(workspace), observed)
+                .await;
         }
     }
 

@@ -60,6 +60,21 @@ fn is_joining_quorum(host: &str, view: &View) -> bool {
         && assess_candidate(host, view).is_err_and(|reason| reason == NOT_SYNCHRONOUS)
 }
 
+/// Returns whether the standby on `host`, or any standby while no other can take over, needs only another of Patroni's
+/// loops to become a candidate.
+pub(crate) fn is_becoming_candidate(host: Option<&str>, view: &View) -> bool {
+    let patroni = &view.services.patroni;
+    let is_awaited = |leader: &str, other: &str| match host {
+        Some(host) => host == other,
+        None => PatroniGroup.plan_handover(leader, None, view).is_err(),
+    };
+    let has_joining_standby = |leader: &str| {
+        let mut others = patroni.statuses.keys().filter(|other| *other != leader);
+        others.any(|other| is_awaited(leader, other) && is_joining_quorum(other, view))
+    };
+    has_unpublished_lag(host, view) || patroni.leader_host().is_some_and(has_joining_standby)
+}
+
 /// Returns the priority and lag of a standby that may take over now, or the reason why it may not.
 fn assess_candidate(host: &str, view: &View) -> Result<(u64, u64), String> {
     let patroni = &view.services.patroni;

@@ -167,7 +167,30 @@ fn pending_restart_hosts(patroni: &PatroniView) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::component::patroni::group::has_unpublished_lag;
+    use crate::component::patroni::group::{has_unpublished_lag, is_becoming_candidate};
+
+    #[test]
+    fn a_switchover_waits_for_a_standby_that_is_joining_the_quorum() {
+        let awaited = |mode: serde_json::Value, last_role: &str| {
+            let mut view = crate::facts::View::default();
+            let patroni = &mut view.services.patroni;
+            patroni.config = Some(json!({"synchronous_mode": mode}));
+            for (name, role) in [("n1", "leader"), ("n2", "replica"), ("n3", last_role)] {
+                let (state, lag) = ("running".into(), Some(0));
+                let row =
+                    PatroniRow { name: name.into(), role: role.into(), state, lag, ..PatroniRow::default() };
+                patroni.members.push(row);
+                patroni.probed_hosts.insert(name.into());
+                let role = if role == "leader" { "primary" } else { "replica" };
+                let status = json!({"state": "running", "role": role, "timeline": 2, "replication_state": "streaming"});
+                patroni.statuses.insert(name.into(), status);
+            }
+            [None, Some("n1"), Some("n2"), Some("n3")].map(|to| is_becoming_candidate(to, &view))
+        };
+        assert_eq!(awaited(json!("quorum"), "quorum_standby"), [false, false, true, false]);
+        assert_eq!(awaited(json!("quorum"), "replica"), [true, false, true, true]);
+        assert_eq!(awaited(json!(true), "sync_standby"), [false; 4]);
+    }
 
     #[test]
     fn a_replica_streams_before_it_updates_its_entry_in_etcd() {
