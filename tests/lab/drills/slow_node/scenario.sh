@@ -1,14 +1,15 @@
 # shellcheck shell=bash
-# Installs the cluster that `init` writes, while its first primary has a tenth of a core.
+# Installs the cluster that `init` writes, and tests it with a slow primary or with a switchover during a backup.
 # shellcheck source=tests/lab/drills/scenario_helpers.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../scenario_helpers.sh"
 export HOME=$PWD HACLUSTER_FILE=new/cluster.toml
 # The results go to descriptor 3.
 exec 3>&1 >&2
 
+throttle() { lab cpu node1 10; }
+
 prepare() {
     lab kill nas
-    lab cpu node1 10
     mkdir -p .ssh new
     cp -p "$HACLUSTER_LAB_CACHE"/id_ed25519{,.pub} .ssh
     hacluster init 192.168.15.10{1,2,3} --name cold --accept-new
@@ -28,7 +29,6 @@ converged() {
 # The backup is frozen once it has begun, so that it cannot end before the switchover.
 interrupted_backup() {
     local unit=pgbackrest-backup@full log=/var/log/pgbackrest/cold-backup.log
-    lab cpu node1 200
     lab sh node3 "while systemctl list-jobs | grep -q $unit; do sleep 1; done; : >$log
         systemctl start --no-block $unit
         timeout 120 sh -c 'until grep -q \"backup start archive\" $log; do sleep 0.05; done'
