@@ -19,7 +19,7 @@ case "$*" in
 server-ping*) ! grep -qsF -- "$3" down ;;
 *--reset-pg*" backup") ! test -e slow || exit 56 ;;
 *verify) cat verify ;;
-*--type=incr*) test "$(grep -c ' backup$' log)" -gt "$(cat failures)" || exit 57 ;;
+*--type=incr*) test "$(grep -c ' backup$' log)" -gt "$(cat failures)" || { cat error; exit 57; } ;;
 *" backup") ! { cat lock && rm lock; } 2>/dev/null || exit 50 ;;
 esac
 """
@@ -113,6 +113,12 @@ def test_a_backup_is_repeated_only_if_its_primary_has_changed(run, monkeypatch, 
     monkeypatch.setattr(backup, "request_members", lambda *_: [{}, next(states)])
     has_succeeded, _, calls = run("incr", failures=str(failures))
     assert (has_succeeded, sum(call.endswith(" backup") for call in calls)) == expected
+
+
+def test_a_backup_waits_for_the_checkpoint_of_a_promoted_primary(run):
+    error = "ERROR: [058]: WAL timeline 2 does not match pg_control timeline 1"
+    has_succeeded, _, calls = run("incr", failures="4", error=error)
+    assert (has_succeeded, sum(call.endswith(" backup") for call in calls)) == (True, 5)
 
 
 @pytest.mark.parametrize(

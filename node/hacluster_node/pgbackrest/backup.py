@@ -29,7 +29,7 @@ OTHER_DATABASE, LOCKED, NO_PRIMARY = 28, 50, 56
 TEMPORARY = (49, LOCKED, NO_PRIMARY, 82, 87)
 LOCK_SECONDS = 20 * 3600
 MAX_CLOCK_OFFSET = 600
-MAX_REPETITIONS, FAILOVER_SECONDS = 2, 120
+MAX_REPETITIONS, FAILOVER_SECONDS, CHECKPOINT_SECONDS = 2, 120, 900
 
 
 class CommandError(Failure):
@@ -141,6 +141,16 @@ class Stanza:
                 return self.call(*command)
             raise
 
+    def take_after_checkpoint(self, kind: str) -> str:
+        """pgBackRest refuses a promoted primary until its first checkpoint has ended."""
+        for _ in attempts(CHECKPOINT_SECONDS, 5, time.sleep):
+            try:
+                return self.take(kind)
+            except CommandError as error:
+                if "does not match pg_control timeline" not in str(error):
+                    raise
+        return self.take(kind)
+
     def primary(self) -> list[tuple[str, int]]:
         """Identifies the running primary by values that a promotion or a restart changes."""
         states = request_members(self.settings, "/primary", ssl._create_unverified_context(), 2)
@@ -151,12 +161,12 @@ class Stanza:
         for _ in range(MAX_REPETITIONS if self.is_cluster and self.settings["is_repository_host"] else 0):
             before = self.primary()
             try:
-                return self.take(kind)
+                return self.take_after_checkpoint(kind)
             except CommandError as error:
                 if self.primary() == before or not wait_until(self.primary, FAILOVER_SECONDS, 2):
                     raise
                 print(f"{error}\nrepeating the backup, because the primary has changed", flush=True)
-        return self.take(kind)
+        return self.take_after_checkpoint(kind)
 
     def missing_wal(self, label: str | None) -> list[str]:
         info, gaps = read_info(self.option), list[str]()

@@ -174,6 +174,7 @@ async fn resource_unreadable_after_the_run_is_deferred() {
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.deferred), ["n1/command:command", "n2/command:command"], "{summary:?}");
     assert!(summary.unconverged.is_empty() && summary.unreachable, "{summary:?}");
+    assert!(lab.has_note("raise `probe_timeout`"));
 }
 
 #[tokio::test]

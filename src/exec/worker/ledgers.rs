@@ -205,7 +205,12 @@ impl Worker<'_> {
         let (unreadable, unconverged): (Vec<_>, Vec<_>) =
             differing.partition(|a| matches!(a.change, Change::Unreadable(_)));
         let unreadable: Vec<_> = unreadable.into_iter().map(unreadable_entry).collect();
-        summary.unreachable |= !unreadable.is_empty();
+        if !unreadable.is_empty() {
+            summary.unreachable = true;
+            let text =
+                "some resources could not be read; if their node is slow, raise `probe_timeout` in [ssh]";
+            self.sink.event(Event::Note { text: text.to_owned() });
+        }
         for assessment in unconverged.into_iter().filter(|_| !summary.interrupted) {
             let text =
                 format!("{} differs after the run: {}", assessment.id, describe_difference(assessment));
