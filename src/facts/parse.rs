@@ -73,9 +73,7 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
         groups: parse_keyed_section(&needs.groups, get("groups"), &GETENT_STATUSES, lines::parse_group_row),
         sysctls: parse_lookup_section(&needs.sysctls, get("sysctls"), lines::parse_sysctl_row),
         units: parse_units(&needs.units, get("units")),
-        has_timed_out: sections
-            .iter()
-            .any(|(name, section)| *name != "checks" && section.has_timed_out(nonce)),
+        has_timed_out: has_timeout_outside_checks(&sections, nonce),
         ..Facts::default()
     };
     facts.contents = parse_items(&needs.contents, get("contents"), nonce, |text| Some(text.to_owned()));
@@ -97,6 +95,10 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
     let scan = || get("lan").map_or_else(unanswered_fact, |s| lan::parse_scan(s.body, s.status));
     facts.lan = needs.lan.as_ref().map(|_| scan());
     Ok(facts)
+}
+
+fn has_timeout_outside_checks(sections: &BTreeMap<&str, OutputSection<'_>>, nonce: &str) -> bool {
+    sections.iter().any(|(name, section)| *name != "checks" && section.has_timed_out(nonce))
 }
 
 /// Adds the results of the checks that ran in a database session.

@@ -91,6 +91,15 @@ fn first_finished_etcd_step(stage: &Stage) -> Result<String> {
     Ok(parse_json(line)?["id"].as_str().unwrap_or_default().to_owned())
 }
 
+/// Until the next restart has begun, a poll from before the kill could still allow it.
+fn wait_for_next_member(stage: &Stage, victim: &str) -> Result {
+    wait_for("the second member", seconds(90), Duration::from_millis(50), || {
+        let is_second = |step: &String| parse_etcd_step(step).is_some_and(|(_, unit)| unit != victim);
+        ensure!(started_steps(stage)?.iter().any(is_second), "it has not begun");
+        Ok(())
+    })
+}
+
 /// Kills an etcd member that has just been restarted, while the next member restarts.
 ///
 /// The killed member must already have been restarted, because otherwise its own step would simply
@@ -105,12 +114,7 @@ fn member_dies_during_roll(stage: &mut Stage) -> Result<String> {
         first_finished_etcd_step(stage)
     })?;
     let (host, victim) = parse_etcd_step(&first).ok_or_else(|| format!("{first} is not a member"))?;
-    // Until then, a poll that began before the kill could still allow the next restart.
-    wait_for("the second member", seconds(90), Duration::from_millis(50), || {
-        let is_second = |step: &String| parse_etcd_step(step).is_some_and(|(_, unit)| unit != victim);
-        ensure!(started_steps(stage)?.iter().any(is_second), "it has not begun");
-        Ok(())
-    })?;
+    wait_for_next_member(stage, victim)?;
     stage.allow_outage(host);
     stage
         .lab
