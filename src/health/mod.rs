@@ -53,11 +53,12 @@ pub(crate) async fn observe_with_retry(
     let mut observed = observe(needs).await?;
     let is_incomplete = |facts: &Facts| facts.has_timed_out || facts.checks_without_result().next().is_some();
     if observed.facts.values().any(is_incomplete) || !observed.view.services.timed_out_members().is_empty() {
-        let no_facts = Facts::default();
         let to_repeat = |(host, needs): (&String, &Needs)| {
-            (host.clone(), needs.to_repeat(observed.facts.get(host).unwrap_or(&no_facts)))
+            let facts = observed.facts.get(host);
+            (host.clone(), facts.map_or_else(|| needs.clone(), |facts| needs.to_repeat(facts)))
         };
         let repeated = observe(&needs.iter().map(to_repeat).collect()).await?;
+        observed.unreachable.retain(|host, _| !repeated.facts.contains_key(host));
         observed.update(repeated.facts, repeated.view.now);
     }
     Ok(observed)

@@ -262,6 +262,24 @@ async fn a_second_probe_repeats_only_what_timed_out() {
     }
 }
 
+#[tokio::test]
+async fn a_host_that_answers_only_the_second_probe_is_read_in_full() {
+    let mut needs = Needs::default();
+    needs.add_file("/etc/a");
+    let mut requests = Vec::new();
+    let observe = async |all: &BTreeMap<String, Needs>| {
+        requests.push(all["n2"].clone());
+        let mut found = with_failed_requests(&["n1"], 28);
+        if requests.len() == 1 {
+            found.mark_unreachable([("n2".to_owned(), "no answer".to_owned().into())].into());
+        }
+        Ok(found)
+    };
+    let found = observe_with_retry(&needs.on(&["n1", "n2"]), observe).await.unwrap();
+    assert_eq!(requests, [needs.clone(), needs]);
+    assert!(found.unreachable.is_empty() && found.facts.contains_key("n2"));
+}
+
 #[test]
 fn a_primary_that_refuses_the_connection_is_down() {
     let status = build_status(&three_node_workspace(), &with_failed_requests(&["n1"], 7));
