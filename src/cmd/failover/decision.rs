@@ -20,6 +20,8 @@ pub(crate) struct FailoverSurvey<'a> {
     pub(super) lost: BTreeMap<&'a str, Option<String>>,
     /// The position of each survivor that has PostgreSQL data.
     pub(super) positions: BTreeMap<&'a str, WalPosition>,
+    /// Whether commits block while no synchronous standby streams.
+    pub(super) is_strict: bool,
 }
 
 /// The actions of a failover.
@@ -34,6 +36,8 @@ pub(crate) struct FailoverPlan<'a> {
     /// The other reachable nodes with PostgreSQL data.
     pub(super) replicas: Vec<&'a str>,
     pub(crate) lost: Vec<&'a str>,
+    /// Whether strict synchronous mode is turned off, because no replica is left to confirm a commit.
+    pub(super) ends_strict_mode: bool,
 }
 
 fn refusal(why: &str) -> Failure {
@@ -53,9 +57,11 @@ impl<'a> FailoverSurvey<'a> {
         let target = self.choose_target(args)?;
         self.require_powered_off(target, args)?;
         let (etcd_host, etcd_member) = self.choose_etcd_member(target)?;
-        let replicas = self.positions.keys().copied().filter(|name| *name != target).collect();
+        let replicas: Vec<_> = self.positions.keys().copied().filter(|name| *name != target).collect();
+        let can_confirm = |host: &&Host| !host.nosync && replicas.contains(&host.name.as_str());
+        let ends_strict_mode = self.is_strict && !self.survivors.iter().any(can_confirm);
         let lost = self.lost.keys().copied().collect();
-        Ok(FailoverPlan { target, rebuilds_etcd, etcd_member, etcd_host, replicas, lost })
+        Ok(FailoverPlan { target, rebuilds_etcd, etcd_member, etcd_host, replicas, lost, ends_strict_mode })
     }
 
     fn has_split_brain(&self) -> bool {
@@ -182,6 +188,9 @@ impl<'a> FailoverSurvey<'a> {
             lines.push(format!("  rebuild etcd with {} as its only member", plan.etcd_member));
         }
         lines.push(format!("  make {target} the primary"));
+        if plan.ends_strict_mode {
+            lines.push(format!("  accept commits on {target} alone, until `apply` finds a standby"));
+        }
         lines.push(format!(
             "\nCommits that have not reached {target} are lost. Other nodes discard them when they rejoin.\n"
         ));

@@ -64,6 +64,12 @@ request_promotion() {
     etcd put --lease="${lease%% *}" "$etcd_prefix/forced" "$1" && etcd put "$etcd_prefix/failover" "{\"member\":\"$1\"}"
 }
 
+end_strict_mode() {
+    config=$(etcd get "$etcd_prefix/config" --print-value-only) || return 1
+    config=$(printf '%s' "$config" | sed -E 's/("synchronous_mode_strict": *)true/\1false/')
+    [ -z "$config" ] || etcd put "$etcd_prefix/config" "$config"
+}
+
 # forget_members MEMBER...: releases the keys of stopped members, instead of waiting for them to expire.
 forget_members() {
     holder=$(etcd get "$etcd_prefix/leader" --print-value-only) || return 1

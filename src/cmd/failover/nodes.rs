@@ -46,7 +46,8 @@ impl<'a> FailoverNodes<'a> {
         let evidence = try_join_all(evidence).await?;
         let lost = unreachable.iter().map(|host| host.name.as_str()).zip(evidence);
         let lost = lost.chain(self.unlisted.iter().map(|node| (node.name.as_str(), None))).collect();
-        Ok(FailoverSurvey { view: observed.view, survivors, lost, positions })
+        let is_strict = self.workspace.inventory.postgres.synchronous_mode_strict;
+        Ok(FailoverSurvey { view: observed.view, survivors, lost, positions, is_strict })
     }
 
     async fn evidence_of_running(
@@ -85,6 +86,9 @@ impl<'a> FailoverNodes<'a> {
 
     pub(crate) async fn fail_over(&self, ui: &Ui, plan: &FailoverPlan<'_>) -> Result<(), Failure> {
         let mut request = format!("request_promotion {}", quote(plan.target));
+        if plan.ends_strict_mode {
+            request = format!("end_strict_mode && {request}");
+        }
         if plan.rebuilds_etcd {
             self.rebuild_etcd(ui, plan).await?;
             let stopped = words(plan.replicas.iter().chain(&plan.lost).copied());

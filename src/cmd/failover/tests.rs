@@ -22,6 +22,7 @@ fn survey(hosts: &[Host]) -> FailoverSurvey<'_> {
         survivors: hosts[..2].iter().collect(),
         lost: [("node3", None), ("nas", None)].into(),
         positions: [("node1", at(1, 900)), ("node2", at(2, 500))].into(),
+        is_strict: true,
     }
 }
 
@@ -48,6 +49,19 @@ fn the_newest_data_is_promoted_unless_its_loss_is_accepted() {
     hosts[1].failover_priority = 0;
     assert_refused(&survey(&hosts), &args(Some("node2"), true), "failover_priority");
     assert_refused(&survey(&hosts), &args(None, false), "node2 has newer data");
+}
+
+#[test]
+fn strict_mode_ends_only_if_no_replica_can_confirm_a_commit() {
+    let ends = |survey: &FailoverSurvey<'_>| survey.plan(&args(None, false)).unwrap().ends_strict_mode;
+    let mut hosts = hosts();
+    let mut alone = survey(&hosts);
+    assert!(!ends(&alone));
+    alone.positions.remove("node1");
+    assert!(ends(&alone));
+    hosts[0].nosync = true;
+    assert!(ends(&survey(&hosts)));
+    assert!(!ends(&FailoverSurvey { is_strict: false, ..survey(&hosts) }));
 }
 
 #[test]

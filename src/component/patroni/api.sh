@@ -49,6 +49,18 @@ patroni_runs() {
     done
 }
 
+# patroni_has_standby SECONDS CA URL: waits until a standby streams from the primary.
+patroni_has_standby() {
+    patroni_until=$(($(date +%s) + $1))
+    while :; do
+        for patroni_url in $(patroni_members "$2" "$3"); do
+            ! curl -qs -m 3 --cacert "$2" "$patroni_url" | grep -q 'state": "streaming"' || return 0
+        done
+        [ "$(date +%s)" -lt "$patroni_until" ] || return 1
+        sleep 1
+    done
+}
+
 # patroni_replays SECONDS READY PORT CA URL: succeeds if PostgreSQL finishes starting after
 # Patroni's timeout. READY is the path of pg_isready, which exits with 1 during WAL replay.
 patroni_replays() {

@@ -61,6 +61,8 @@ const SAFETY_SETTINGS: [&str; 6] = [
 const IGNORE_SLOTS: &str = "ignore_slots";
 /// The timeout in seconds for a PATCH request, which makes one write to etcd.
 const PATCH_SECONDS: u32 = 10;
+/// The seconds that a returning member may take to stream, before strict mode is turned on.
+const STANDBY_SECONDS: u32 = 90;
 
 impl PatroniConfig {
     /// The name of the field that holds the `pg_hba.conf` rules.
@@ -117,6 +119,21 @@ impl PatroniConfig {
             Self::add_previous_values(&mut body, change);
         }
         body
+    }
+
+    /// Returns a script that fails if `change` turns strict mode on while no standby streams.
+    fn standby_guard(&self, change: &Change) -> String {
+        let is_strict = |field: &FieldChange| field.name == "synchronous_mode_strict" && field.to == "true";
+        if !change.fields().iter().any(is_strict) {
+            return String::new();
+        }
+        format!(
+            "{PATRONI_API}\npatroni_has_standby {STANDBY_SECONDS} {} {} || {{\n\
+             echo 'no standby streams, so strict mode would block every commit; \
+             repair the other members, or delete them from the inventory' >&2\nexit 1\n}}\n",
+            quote(&self.ca),
+            quote(&self.url)
+        )
     }
 
     fn rest(&self) -> PatroniClient<'_> {
@@ -220,12 +237,13 @@ impl ResourceKind for PatroniConfig {
     /// because only then are pending restarts known. If no restart is pending, the script marks the
     /// change as verified.
     fn apply_script(&self, change: &Change) -> Script {
+        let guard = self.standby_guard(change);
         let Some(seconds) = self.pending_restart_timeout(change) else {
-            return Script::new(self.patch_command(&self.patch_body(change)));
+            return Script::new(guard + &self.patch_command(&self.patch_body(change)));
         };
         let (ca, mark_verified) = (quote(&self.ca), self.patch_command(&Self::verified_patch()));
         Script::new(format!(
-            "{}\n# shellcheck disable=SC2086\npatroni_owes {ca} $members || ({mark_verified})",
+            "{guard}{}\n# shellcheck disable=SC2086\npatroni_owes {ca} $members || ({mark_verified})",
             self.patch_and_wait_script(&self.patch_body(change), seconds)
         ))
     }

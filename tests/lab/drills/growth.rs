@@ -116,6 +116,15 @@ fn grow_in_steps(stage: &mut Stage) -> Result<String> {
     Ok(format!("gaps {to_two:.1} s and {to_three:.1} s, 0 lost; {}", page.finish()?))
 }
 
+/// Checks that the only member accepts commits, also after an `apply` that cannot reach the others.
+fn expect_commits_alone(stage: &mut Stage) -> Result<()> {
+    let commit = |stage: &Stage| stage.sql()?.run("create table alone (); drop table alone");
+    wait_for("a commit without a standby", seconds(30), seconds(1), || commit(stage))?;
+    let applied = stage.hacluster(&["apply", "--auto-approve"])?;
+    ensure!(applied.status != 0, "apply succeeded without two nodes: {}", applied.describe());
+    commit(stage).map(drop)
+}
+
 fn lose_quorum(stage: &mut Stage) -> Result<String> {
     let mut growing = read_guide()?;
     create_single_node(stage, &mut growing)?;
@@ -130,6 +139,7 @@ fn lose_quorum(stage: &mut Stage) -> Result<String> {
     stage.lab.control(&["kill", "node1", "node2"])?;
     let first = page.run_typing(stage, "hacluster failover", &["cold"])?.took.as_secs_f64();
     wait_for_members(stage, &["node3"])?;
+    expect_commits_alone(stage)?;
     // Without the start guard, these two nodes would form a quorum of the old cluster.
     stage.lab.control(&["boot", "node1", "node2"])?;
     wait_for("the start guard", seconds(60), seconds(2), || {
