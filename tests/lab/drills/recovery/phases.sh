@@ -135,10 +135,7 @@ metric() {
 }
 
 # Runs `backup expire` 40 days from now. Without curl, the script cannot notice that the clocks differ.
-expire_later() {
-    on nas sh -c 'mkdir -p /opt/offline && ln -sf /bin/false /opt/offline/curl'
-    as_postgres nas env PATH=/opt/offline:/usr/bin faketime -f +40d /etc/pgbackrest/backup expire
-}
+expire_later() { on nas unshare -n env -C / runuser -u postgres -- faketime -f +40d /etc/pgbackrest/backup expire; }
 
 damaged_page() {
     local file good relation='table public.fragile in database postgres'

@@ -76,7 +76,7 @@ updated_pgbackrest() {
 }
 
 expire() { /usr/bin/python3 "$here/sweep.py" expire "$@"; }
-has_incident() { { hacluster --json why --since "$1" || :; } | jq -se "any(.type == \"incident\" and ($2))"; }
+has_incident() { { hacluster --json why --since "$1" || :; } | jq -se "map(select(.type == \"incident\")) | any($2) or (map(.summary) | debug | false)"; }
 
 expired_server_certificate() {
     local leader since
