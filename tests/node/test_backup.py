@@ -19,7 +19,7 @@ case "$*" in
 server-ping*) ! grep -qsF -- "$3" down ;;
 *--reset-pg*" backup") ! test -e slow || exit 56 ;;
 *verify) cat verify ;;
-*--type=incr*) test "$(grep -c ' backup$' log)" -gt "$(cat failures)" || { cat error; exit 57; } ;;
+*--type=incr*) test "$(grep -c ' backup$' log)" -gt "$(cat failures)" || { cat error; exit "$(cat status || echo 57)"; } ;;
 *" backup") ! { cat lock && rm lock; } 2>/dev/null || exit 50 ;;
 esac
 """
@@ -113,6 +113,23 @@ def test_a_backup_is_repeated_only_if_its_primary_has_changed(run, monkeypatch, 
     monkeypatch.setattr(backup, "request_members", lambda *_: [{}, next(states)])
     has_succeeded, _, calls = run("incr", failures=str(failures))
     assert (has_succeeded, sum(call.endswith(" backup") for call in calls)) == expected
+
+
+@pytest.mark.parametrize(("trigger", "expected"), [("TRIGGER_UNIT", (True, 3)), ("OTHER", (False, 1))])
+def test_only_a_scheduled_backup_waits_for_a_starting_server(run, monkeypatch, trigger, expected):
+    monkeypatch.setenv(trigger, "pgbackrest-full.timer")
+    monkeypatch.setattr(backup, "request_members", lambda *_: [{"postmaster_start_time": "", "timeline": 1}])
+    has_succeeded, _, calls = run("incr", failures="2", error="unable to find primary cluster", status="56")
+    assert (has_succeeded, sum(call.endswith(" backup") for call in calls)) == expected
+
+
+def test_a_scheduled_backup_to_a_bucket_waits_until_a_node_is_the_primary(run, monkeypatch):
+    states = [{}, {}, {}, {}, {"timeline": 2}]
+    monkeypatch.setenv("TRIGGER_UNIT", "pgbackrest-full.timer")
+    monkeypatch.setattr(backup, "request_members", lambda *_: [states.pop(0)])
+    monkeypatch.setattr(backup, "local_stanzas", lambda _: [] if states else ["cold"])
+    _, _, calls = run("incr", settings={"is_repository_host": False}, failures="0")
+    assert sum(call.endswith(" backup") for call in calls) == 1
 
 
 def test_a_backup_waits_for_the_checkpoint_of_a_promoted_primary(run):

@@ -24,12 +24,12 @@ from .gaps import find_gaps
 from .info import read_info
 from .stanzas import SETTINGS, is_standby_region, local_stanzas, request_members
 
-# pgBackRest's exit statuses. The temporary ones include an unreachable host, no archived WAL, and archive_mode = off.
-OTHER_DATABASE, LOCKED, NO_PRIMARY = 28, 50, 56
-TEMPORARY = (49, LOCKED, NO_PRIMARY, 82, 87)
+# pgBackRest's exit statuses. The temporary ones include no archived WAL and archive_mode = off.
+OTHER_DATABASE, UNREACHABLE, LOCKED, NO_PRIMARY = 28, 49, 50, 56
+TEMPORARY = (UNREACHABLE, LOCKED, NO_PRIMARY, 82, 87)
 LOCK_SECONDS = 20 * 3600
 MAX_CLOCK_OFFSET = 600
-MAX_REPETITIONS, FAILOVER_SECONDS, CHECKPOINT_SECONDS = 2, 120, 900
+MAX_REPETITIONS, FAILOVER_SECONDS, RECOVERY_SECONDS = 2, 120, 900
 
 
 class CommandError(Failure):
@@ -74,6 +74,17 @@ def expire_by_age(days: int, *options: str) -> str:
 
 def keep_for(days: int) -> tuple[str, str]:
     return "--repo1-retention-full-type=time", f"--repo1-retention-full={days}"
+
+
+def is_scheduled() -> bool:
+    """A timer starts a missed backup at boot, when the servers may still be recovering."""
+    return "TRIGGER_UNIT" in os.environ
+
+
+def has_leader(settings: Json) -> bool:
+    tls = ssl._create_unverified_context()
+    states = (state for path in ("/primary", "/standby-leader") for state in request_members(settings, path, tls, 2))
+    return any("timeline" in state for state in states)
 
 
 class Stanza:
@@ -141,13 +152,14 @@ class Stanza:
                 return self.call(*command)
             raise
 
-    def take_after_checkpoint(self, kind: str) -> str:
+    def take_after_recovery(self, kind: str) -> str:
         """pgBackRest refuses a promoted primary until its first checkpoint has ended."""
-        for _ in attempts(CHECKPOINT_SECONDS, 5, time.sleep):
+        for _ in attempts(RECOVERY_SECONDS, 5, time.sleep):
             try:
                 return self.take(kind)
             except CommandError as error:
-                if "does not match pg_control timeline" not in str(error):
+                is_starting = is_scheduled() and error.status in (UNREACHABLE, NO_PRIMARY)
+                if not is_starting and "does not match pg_control timeline" not in str(error):
                     raise
         return self.take(kind)
 
@@ -161,12 +173,12 @@ class Stanza:
         for _ in range(MAX_REPETITIONS if self.is_cluster and self.settings["is_repository_host"] else 0):
             before = self.primary()
             try:
-                return self.take_after_checkpoint(kind)
+                return self.take_after_recovery(kind)
             except CommandError as error:
                 if self.primary() == before or not wait_until(self.primary, FAILOVER_SECONDS, 2):
                     raise
                 print(f"{error}\nrepeating the backup, because the primary has changed", flush=True)
-        return self.take_after_checkpoint(kind)
+        return self.take_after_recovery(kind)
 
     def missing_wal(self, label: str | None) -> list[str]:
         info, gaps = read_info(self.option), list[str]()
@@ -295,6 +307,8 @@ def main(arguments: list[str]) -> int | str | None:
             pgbackrest(*options, *keep_for(10000), "expire")
             print(expire_by_age(int(days), *options), end="")
         case ["full" | "diff" | "incr" | "verify" | "expire" as action, *names]:
+            if is_scheduled():
+                wait_until(lambda: has_leader(settings), RECOVERY_SECONDS, 5)
             return int(False in [Stanza(name, settings).maintain(action) for name in names or local_stanzas(settings)])
         case _:
             return __doc__

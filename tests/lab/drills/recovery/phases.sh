@@ -134,7 +134,7 @@ metric() {
     on "$1" env STANZAS="{\"$2\": \"$3\"}" sh -c 'cd /usr/local/lib/hacluster/[0-9a-f]*/ && python3 -m hacluster_node.collectors.backup' | grep '^hacluster_backup_damaged'
 }
 
-# Runs `backup expire` 40 days from now. Without curl, the script cannot notice that the clocks differ.
+# Runs `backup expire` 40 days from now. Without a network, the program cannot notice that the clocks differ.
 expire_later() { on nas unshare -n env -C / runuser -u postgres -- faketime -f +40d /etc/pgbackrest/backup expire; }
 
 damaged_page() {
