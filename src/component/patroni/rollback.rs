@@ -213,6 +213,29 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn strict_mode_is_turned_on_only_while_a_standby_streams() {
+        let is_patched = |to: &str, state: &str| {
+            let script = config(&json!({})).apply_script(&change(&[("synchronous_mode_strict", "", to)]));
+            // The clock jumps past the deadline at once.
+            let stubs = format!(
+                r#"curl() {{ case "$*" in
+                       */cluster) echo '"api_url": "https://n2/patroni"' ;;
+                       */patroni) echo '"replication_state": "{state}"' ;;
+                       *) echo patched >&2 ;;
+                   esac; }}
+                   date() {{ [ -e "$HAC_TMP/later" ] && echo 999 || echo 0; : >"$HAC_TMP/later"; }}"#
+            );
+            let script = Script::new(format!("{stubs}\n{}", script.expose())).standalone(None);
+            let output = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+            let errors = String::from_utf8(output.stderr).unwrap();
+            assert_ne!(errors.contains("patched"), errors.contains("no standby streams"), "{errors}");
+            errors.contains("patched")
+        };
+        assert!(is_patched("true", "streaming") && is_patched("false", "stopped"));
+        assert!(!is_patched("true", "stopped"));
+    }
+
+    #[test]
     fn a_change_is_verified_when_all_members_are_healthy_without_pending_restarts() {
         let unverified = |view: &View| config(&json!({})).unverified_config(view);
         let (healthy, pending) = (member("running", false), member("running", true));

@@ -119,6 +119,28 @@ exhausted_connections() {
     is_healthy
 }
 
+# After a power cut, the timers start their missed runs at boot, while the other hosts are still down.
+missed_schedules() {
+    boot_after_schedules nas 'node1 node2 node3'
+    boot_after_schedules 'node1 node2 node3' nas
+}
+
+# shellcheck disable=SC2086
+boot_after_schedules() {
+    local before
+    before=$(hacluster backup list | grep -c ' full ')
+    on_all 'touch -d "8 days ago" /var/lib/systemd/timers/stamp-*; sync'
+    lab kill
+    lab boot $1
+    sleep 15
+    lab boot $2
+    eventually sql 'insert into rows default values'
+    eventually on_all '! systemctl list-jobs | grep -E "pgbackrest|hacluster"'
+    on_all '! systemctl --failed --no-legend | grep .'
+    (($(hacluster backup list | grep -c ' full ') > before))
+    is_healthy
+}
+
 remedy() { { hacluster --json forecast || :; } | jq -r "select(.kind == \"$1\").remedy"; }
 
 column_with_a_view() {
