@@ -5,10 +5,12 @@ from __future__ import annotations
 import os
 import re
 import time
+from collections.abc import Callable
 
-from hacluster_node.common import execute
+from hacluster_node.common import execute, wait_until
 
 DAY = 86400
+RECOVERY_SECONDS = 900
 
 
 def notify_systemd(message: bytes) -> None:
@@ -20,6 +22,16 @@ def notify_systemd(message: bytes) -> None:
 
 def unit_property(unit: str, name: str) -> str:
     return execute("systemctl", "show", "--value", f"--property={name}", unit).stdout.strip()
+
+
+def is_scheduled() -> bool:
+    return "TRIGGER_UNIT" in os.environ
+
+
+def wait_if_scheduled(is_ready: Callable[[], object]) -> None:
+    """A timer starts a missed run at boot, when other hosts may still be down or recovering."""
+    if is_scheduled():
+        wait_until(is_ready, RECOVERY_SECONDS, 5)
 
 
 def next_run(schedule: str, after: float) -> int:

@@ -19,7 +19,7 @@ case "$*" in
 server-ping*) ! grep -qsF -- "$3" down ;;
 *--reset-pg*" backup") ! test -e slow || exit 56 ;;
 *verify) cat verify ;;
-*--type=incr*) test "$(grep -c ' backup$' log)" -gt "$(cat failures)" || { cat error; exit "$(cat status || echo 57)"; } ;;
+*--type=incr*) test "$(grep -c ' backup$' log)" -gt "$(cat failures)" || { cat error; exit "$(cat status)"; } ;;
 *" backup") ! { cat lock && rm lock; } 2>/dev/null || exit 50 ;;
 esac
 """
@@ -73,6 +73,7 @@ def run(tmp_path, monkeypatch, capsys):
             "archive": listing,
             "pgbackrest": PGBACKREST,
             "log": "",
+            "status": "57",
         }
         for name, text in (defaults | files | {"settings": json.dumps(SETTINGS | (settings or {}))}).items():
             (tmp_path / name).write_text(text)

@@ -19,7 +19,7 @@ from typing import Any
 
 from hacluster_node.common import Failure, capture, exit_on, read_object, wait_until, write_durably
 from hacluster_node.network import accepts_connections
-from hacluster_node.systemd import active_states, next_run
+from hacluster_node.systemd import active_states, is_scheduled, next_run
 
 from .container import (
     CONFIG,
@@ -431,7 +431,7 @@ class App:
             print("skipped, because this node has missed a release")
             return
         # systemd sets the variable for a timer. A manual start repeats a run on purpose.
-        if "TRIGGER_UNIT" in os.environ and (other := claim_run(self.name, name, job["schedule"])):
+        if is_scheduled() and (other := claim_run(self.name, name, job["schedule"])):
             print(f"skipped, because {other} has claimed the run")
             return
         container, settings = self.container(f"job-{name}"), self.with_files(f"job-{name}", settings)

@@ -28,7 +28,7 @@ from hacluster_node.common import (
     run,
     write_durably,
 )
-from hacluster_node.systemd import active_states, is_overdue, unit_property
+from hacluster_node.systemd import active_states, is_overdue, unit_property, wait_if_scheduled
 
 from .loss import describe, has_lost_data
 from .manifest import Manifest, compare, local_groups, local_users
@@ -263,6 +263,7 @@ class Store:
         return backups
 
     def back_up(self) -> None:
+        wait_if_scheduled(self.repository.responds)
         with self.lock():
             self.require_finished_restore()
             if not self.is_current() and not self.has_copy():
@@ -295,6 +296,7 @@ class Store:
 
     def test(self) -> None:
         """Checks the repository, restores the latest backup to a temporary directory, and verifies the files."""
+        wait_if_scheduled(self.repository.responds)
         with self.lock():
             self.repository.run("check")
             backup, directory = self.find_backup("latest"), self.fresh_directory("test")

@@ -120,6 +120,13 @@ class Repository:
     def query(self, *arguments: str, seconds: int = QUERY_SECONDS) -> str:
         return self.run_once(["--no-lock", *arguments], seconds, subprocess.PIPE)
 
+    def responds(self) -> bool:
+        try:
+            self.query("cat", "config")
+        except Failure as failure:
+            return isinstance(failure, MissingRepository)
+        return True
+
     def run(self, *arguments: str, lock_seconds: int = LOCK_SECONDS, stdout: int = subprocess.PIPE) -> str:
         """Runs a long command, and waits while another node has locked the repository."""
         # Such a command has no time limit, so it would wait for a server that is down.

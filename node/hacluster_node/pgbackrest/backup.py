@@ -18,7 +18,7 @@ from pathlib import Path
 from hacluster_node.common import Failure, Json, attempts, capture, execute, exit_on, read_object, wait_until
 from hacluster_node.patroni.client import is_primary
 from hacluster_node.postgres.wal import SegmentSize
-from hacluster_node.systemd import DAY
+from hacluster_node.systemd import DAY, RECOVERY_SECONDS, is_scheduled, wait_if_scheduled
 
 from .gaps import find_gaps
 from .info import read_info
@@ -29,7 +29,7 @@ OTHER_DATABASE, UNREACHABLE, LOCKED, NO_PRIMARY = 28, 49, 50, 56
 TEMPORARY = (UNREACHABLE, LOCKED, NO_PRIMARY, 82, 87)
 LOCK_SECONDS = 20 * 3600
 MAX_CLOCK_OFFSET = 600
-MAX_REPETITIONS, FAILOVER_SECONDS, RECOVERY_SECONDS = 2, 120, 900
+MAX_REPETITIONS, FAILOVER_SECONDS = 2, 120
 
 
 class CommandError(Failure):
@@ -74,11 +74,6 @@ def expire_by_age(days: int, *options: str) -> str:
 
 def keep_for(days: int) -> tuple[str, str]:
     return "--repo1-retention-full-type=time", f"--repo1-retention-full={days}"
-
-
-def is_scheduled() -> bool:
-    """A timer starts a missed backup at boot, when the servers may still be recovering."""
-    return "TRIGGER_UNIT" in os.environ
 
 
 def has_leader(settings: Json) -> bool:
@@ -307,8 +302,7 @@ def main(arguments: list[str]) -> int | str | None:
             pgbackrest(*options, *keep_for(10000), "expire")
             print(expire_by_age(int(days), *options), end="")
         case ["full" | "diff" | "incr" | "verify" | "expire" as action, *names]:
-            if is_scheduled():
-                wait_until(lambda: has_leader(settings), RECOVERY_SECONDS, 5)
+            wait_if_scheduled(lambda: has_leader(settings))
             return int(False in [Stanza(name, settings).maintain(action) for name in names or local_stanzas(settings)])
         case _:
             return __doc__

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from hacluster_node.common import Failure, Json, capture, execute, exit_on, read_object, wait_until, write_durably
 from hacluster_node.postgres.client import postgres_account, run_sql
+from hacluster_node.systemd import wait_if_scheduled
 
 from .info import read_info
 from .stanzas import SETTINGS
@@ -38,6 +39,7 @@ def count_rows(port: int) -> int:
 
 
 def test(name: str, instance: Json) -> None:
+    wait_if_scheduled(lambda: newest_backup(instance))
     started, backup, stanza, port = time.time(), newest_backup(instance), instance["stanza"], instance["port"] + 10
     try:
         start(instance, port, ["--type=immediate", "--target-action=promote"])

@@ -43,7 +43,7 @@ pub const DRILLS: &[Drill] = &[
         run(
             stage,
             "old_time_zone_names bounded_logs changed_replication_password pgbackrest_as_root updated_pgbackrest \
-             column_with_a_view exhausted_connections unmounted_backups etcd_alarm renamed_interface missed_schedules",
+             column_with_a_view exhausted_connections unmounted_backups etcd_alarm missed_schedules renamed_interface",
         )
     }),
     drill("expired-certificates", "status and why report the outage, and one apply ends it", |stage| {
