@@ -4,10 +4,12 @@ import json
 import os
 import re
 import time
+from unittest import mock
 
 import pytest
 
-from hacluster_node.pgbackrest import backup, info, status
+from hacluster_node import common
+from hacluster_node.pgbackrest import backup, info, restore_test, status
 
 PGBACKREST = """#!/bin/sh
 cd "$(dirname "$0")"
@@ -259,3 +261,15 @@ def test_an_unreadable_repository_expires_nothing_and_says_so(run, verify):
     succeeded, output, calls = run("expire", info=info, verify=verify)
     assert "cold: nothing was removed" in output and "unable to load info file" in output
     assert not succeeded and not has_expired(calls)
+
+
+def test_a_scheduled_restore_test_waits_for_the_repository(monkeypatch):
+    labels = ["", "", "0F", "0F"]
+    monkeypatch.setenv("TRIGGER_UNIT", "pgbackrest-test.timer")
+    monkeypatch.setattr(common, "attempts", lambda *_: range(9))
+    monkeypatch.setattr(restore_test, "newest_backup", lambda _: labels.pop(0))
+    monkeypatch.setattr(restore_test, "execute", lambda *_: None)
+    monkeypatch.setattr(restore_test, "start", mock.Mock(side_effect=InterruptedError))
+    with pytest.raises(InterruptedError):
+        restore_test.test("cluster", {"stanza": "cold", "port": 5432})
+    assert labels == []

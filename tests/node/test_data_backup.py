@@ -8,6 +8,7 @@ from unittest import mock
 
 import pytest
 
+from hacluster_node import common
 from hacluster_node.data_backup import main
 from hacluster_node.data_backup.repository import MissingRepository, Repository
 
@@ -47,3 +48,15 @@ def test_an_unreachable_repository_is_not_lost(store):
     store.repository.settings["url"] = "rest:http://127.0.0.1:1/"
     assert not store.has_lost_backups()
     Repository.run_once.assert_not_called()
+
+
+@pytest.mark.parametrize("command", ["back_up", "test"])
+@pytest.mark.parametrize(("variable", "queries"), [("TRIGGER_UNIT", 3), ("OTHER", 0)])
+def test_only_a_scheduled_run_waits_for_the_repository(store, monkeypatch, command, variable, queries):
+    monkeypatch.setenv(variable, "backup.timer")
+    monkeypatch.setattr(store, "lock", mock.Mock(side_effect=InterruptedError))
+    monkeypatch.setattr(common, "attempts", lambda *_: range(9))
+    Repository.run_once.side_effect = [common.Failure(), common.Failure(), MissingRepository()]
+    with pytest.raises(InterruptedError):
+        getattr(store, command)()
+    assert Repository.run_once.call_count == queries
