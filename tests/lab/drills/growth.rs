@@ -117,7 +117,8 @@ fn grow_in_steps(stage: &mut Stage) -> Result<String> {
 }
 
 /// Checks that the only member accepts commits, also after an `apply` that cannot reach the others.
-fn expect_commits_alone(stage: &mut Stage) -> Result<()> {
+fn expect_commits_alone(stage: &mut Stage, member: &str) -> Result {
+    wait_for_members(stage, &[member])?;
     let commit = |stage: &Stage| stage.sql()?.run("create table alone (); drop table alone");
     wait_for("a commit without a standby", seconds(30), seconds(1), || commit(stage))?;
     let applied = stage.hacluster(&["apply", "--auto-approve"])?;
@@ -138,8 +139,7 @@ fn lose_quorum(stage: &mut Stage) -> Result<String> {
         DocPage::read_section("docs/guides/failover.md", "Recover from a permanent loss of quorum")?;
     stage.lab.control(&["kill", "node1", "node2"])?;
     let first = page.run_typing(stage, "hacluster failover", &["cold"])?.took.as_secs_f64();
-    wait_for_members(stage, &["node3"])?;
-    expect_commits_alone(stage)?;
+    expect_commits_alone(stage, "node3")?;
     // Without the start guard, these two nodes would form a quorum of the old cluster.
     stage.lab.control(&["boot", "node1", "node2"])?;
     wait_for("the start guard", seconds(60), seconds(2), || {
