@@ -27,6 +27,7 @@ HAC_LEFT='
 { group = $1; if (!sub("/.*", "", group)) group = ""; object = group FS $2 FS $3 FS $4 }
 !was { now[object] = 1; next }
 NF && !(object in now)'
+HAC_TARGETS='{.kind}|{.metadata.namespace}|{.metadata.name}|{.spec.scaleTargetRef.apiVersion}|{.spec.scaleTargetRef.kind}|{.spec.scaleTargetRef.name}|{.spec.minReplicas}{"\n"}'
 HAC_LABEL=app.kubernetes.io/managed-by=hacluster
 HAC_RECORDS='{range .items[*]}= {.metadata.name} {.data.digest}{"\n"}{.data.owned}{"\n"}{end}'
 # An awk program that compares objects with their records. The input is the live objects, an empty
@@ -202,6 +203,34 @@ hac_revert_edits() {
     return 1
 }
 
+# hac_newly_autoscaled FILE: prints the API version, kind, namespace, name and minimum replicas of
+# each workload whose autoscaler is in the manifest, but not in hac_was.
+hac_newly_autoscaled() {
+    grep -q HorizontalPodAutoscaler "$1" || return 0
+    hac_all=$(kubectl annotate --local -f "$1" -o "jsonpath=$HAC_TARGETS" hacluster-) || return 1
+    printf '%s\n' "$hac_all" | while IFS='|' read -r hac_kind hac_space hac_object hac_version hac_target_kind hac_target hac_least; do
+        hac_space=${hac_space:-default}
+        case $hac_was in *"|$hac_kind|$hac_space|$hac_object|"*) continue ;; esac
+        [ "$hac_kind" != HorizontalPodAutoscaler ] ||
+            echo "${hac_version:-apps/v1} $hac_target_kind $hac_space $hac_target ${hac_least:-1}"
+    done
+}
+
+# hac_hold_replicas [raise] <LINES: gives `replicas` of each existing workload in lines from
+# hac_newly_autoscaled a second field manager, and with `raise` at least its minimum. Kubernetes
+# resets the field to 1 once no manager sets it, and an autoscaler takes 15 s to correct that.
+hac_hold_replicas() {
+    while read -r hac_version hac_kind hac_space hac_object hac_least; do
+        [ -n "$hac_kind" ] || continue
+        hac_count=$(hac_kube -n "$hac_space" get "$hac_kind/$hac_object" --ignore-not-found -o 'jsonpath={.spec.replicas}' </dev/null) || return 1
+        [ -n "$hac_count" ] || continue
+        [ $# -eq 0 ] || [ "$hac_count" -ge "$hac_least" ] || hac_count=$hac_least
+        printf '{"apiVersion": "%s", "kind": "%s", "metadata": {"name": "%s", "namespace": "%s"}, "spec": {"replicas": %s}}' \
+            "$hac_version" "$hac_kind" "$hac_object" "$hac_space" "$hac_count" |
+            hac_kube apply --server-side --force-conflicts --field-manager=hacluster-replicas -f - >/dev/null || return 1
+    done
+}
+
 # hac_rolled_out SECONDS <LINES: waits for the rollout of the workloads in lines from hac_objects. On
 # timeout, prints why each pod is not ready.
 hac_rolled_out() {
@@ -237,8 +266,10 @@ hac_crash_log() {
 # from it, and waits up to SECONDS for its pods (0 skips the wait). Changes by other managers are
 # overwritten, except on the first apply, where they are a conflict. Manually added fields are removed.
 hac_manifest() {
-    hac_was=$(hac_record "$1" owned) || return 1
-    hac_apply ${hac_was:+--force-conflicts} -f "$3" || return 1
+    hac_was=$(hac_record "$1" owned) && hac_scaled=$(hac_newly_autoscaled "$3") || return 1
+    printf '%s\n' "${hac_was:+$hac_scaled}" | hac_hold_replicas &&
+        hac_apply ${hac_was:+--force-conflicts} -f "$3" &&
+        printf '%s\n' "$hac_scaled" | hac_hold_replicas raise || return 1
     hac_now=$(hac_objects <"$3") || hac_now=
     [ -n "$hac_now" ] || {
         echo 'the manifest was applied, but the Kubernetes API then stopped responding: no obsolete objects were deleted' >&2

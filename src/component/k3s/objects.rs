@@ -31,12 +31,13 @@ pub(super) fn diff_objects(output: &str) -> Vec<DiffPart> {
     let sections: Vec<&str> = output.splitn(3, "\n=\n").collect();
     let [recorded, live, dry_run] = sections[..] else { return Vec::new() };
     let (is_first_apply, live) = (recorded.trim().is_empty(), parse_objects(live).unwrap_or_default());
-    let Some(planned) = parse_objects(dry_run) else {
+    let Some(mut planned) = parse_objects(dry_run) else {
         // Ignore a failed dry run if none of the manifest's objects exists yet. Nothing can be lost then,
         // and the cause may only be that the namespace has not been created.
         let is_all_new = is_first_apply && live.is_empty();
         return if is_all_new { Vec::new() } else { vec![dry_run_failure(dry_run)] };
     };
+    hold_replicas(&live, &mut planned);
     let mut parts: Vec<DiffPart> = planned
         .iter()
         .filter_map(|(key, new)| diff_object(key, live.get(key), new, is_first_apply))
@@ -49,6 +50,28 @@ pub(super) fn diff_objects(output: &str) -> Vec<DiffPart> {
     });
     parts.extend(deleted);
     parts
+}
+
+/// Replaces the default of one replica with the number that `hac_hold_replicas` sets for a newly autoscaled workload.
+fn hold_replicas(live: &KubernetesObjects, planned: &mut KubernetesObjects) {
+    let targets: Vec<_> = planned
+        .iter()
+        .filter(|(key, object)| object["kind"] == "HorizontalPodAutoscaler" && !live.contains_key(key))
+        .filter_map(|(_, autoscaler)| {
+            let (spec, namespace) = (&autoscaler["spec"], autoscaler["metadata"]["namespace"].as_str()?);
+            let target = |field: &str| spec["scaleTargetRef"][field].as_str();
+            let names = [target("kind")?, namespace, target("name")?];
+            let key = object_key(target("apiVersion").unwrap_or("apps/v1"), names);
+            let count = live.get(&key)?["spec"]["replicas"].as_u64()?.max(spec["minReplicas"].as_u64()?);
+            Some((key, count))
+        })
+        .collect();
+    for (key, count) in targets {
+        let replicas = planned.get_mut(&key).and_then(|workload| workload.pointer_mut("/spec/replicas"));
+        if let Some(replicas) = replicas.filter(|replicas| **replicas == 1) {
+            *replicas = count.into();
+        }
+    }
 }
 
 fn dry_run_failure(output: &str) -> DiffPart {

@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
-    expected: "on port 7443, CoreDNS has two replicas, edits are reverted, an expiring certificate is reported, and only an intact snapshot is restored",
+    expected: "on port 7443, CoreDNS has two replicas, edits are reverted, a new autoscaler keeps the replicas, an expiring certificate is reported, and only an intact snapshot is restored",
     run: check_operations,
 }];
 
@@ -72,6 +72,22 @@ fn check_edit_is_reverted(stage: &mut Stage) -> Result {
     let read = "kubectl get deployment app -o 'jsonpath={.spec.template.spec.containers[0].env[*].name}'";
     let variables = stage.lab.sh("node2", read)?;
     ensure!(variables.trim() == "PORT", "the variables are {variables}");
+    Ok(())
+}
+
+/// Checks that a new autoscaler keeps the replicas of its workload, or raises them to its minimum at once.
+fn check_new_autoscaler(stage: &mut Stage) -> Result {
+    let autoscaler = "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: app}\n\
+        spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: app}, minReplicas: 3, maxReplicas: 5}\n";
+    let autoscaled = PLAYBOOK.replace("  replicas: 0\n", "").replace("]}\n", &format!("]}}\n{autoscaler}"));
+    let fixed = PLAYBOOK.replace("replicas: 0", "replicas: 4");
+    for (playbook, replicas) in [(&*autoscaled, "3"), (&fixed, "4"), (&autoscaled, "4"), (PLAYBOOK, "0")] {
+        stage.workdir.write("playbooks/shop.toml", playbook)?;
+        let applied = stage.expect(0, &["apply", "--auto-approve"])?;
+        ensure!(!applied.stdout.contains("+spec.replicas: 1"), "{}", applied.describe());
+        let actual = stage.lab.sh("node2", "kubectl get deployment app -o jsonpath={.spec.replicas}")?;
+        ensure!(actual.trim() == replicas, "{actual} replicas instead of {replicas}: {}", applied.describe());
+    }
     Ok(())
 }
 
@@ -147,6 +163,7 @@ fn check_operations(stage: &mut Stage) -> Result<String> {
     ensure!(replicas.trim() == "2", "CoreDNS has {replicas} replicas");
     check_added_field(stage)?;
     check_replaced_field(stage)?;
+    check_new_autoscaler(stage)?;
     check_certificate_expiry(stage)?;
     Ok(format!("restored in {:.0} s", check_restore(stage)?))
 }
