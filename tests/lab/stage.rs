@@ -15,8 +15,8 @@ use crate::saved_fixtures::SavedFixture;
 use crate::secret_scanner::SecretScanner;
 
 /// The time after which a hacluster command counts as hung. It allows for the longest first `apply`, that of
-/// `three-nodes.toml` with Kubernetes and monitoring, which takes over seven minutes on two cores.
-pub const APPLY_TIMEOUT: Duration = Duration::from_mins(10);
+/// `three-nodes.toml` with Kubernetes and monitoring, which takes over ten minutes on two slow cores.
+pub const APPLY_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// The environment that consecutive drills share: a lab, an operator's directory and a secret
 /// scanner.
