@@ -77,9 +77,9 @@ fn check_edit_is_reverted(stage: &mut Stage) -> Result {
 
 /// Checks that a new autoscaler keeps the replicas of its workload, or raises them to its minimum at once.
 fn check_new_autoscaler(stage: &mut Stage) -> Result {
-    let autoscaler = "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: app}\n\
+    let object = "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: app}\n\
         spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: app}, minReplicas: 3, maxReplicas: 5}\n";
-    let autoscaled = PLAYBOOK.replace("  replicas: 0\n", "").replace("]}\n", &format!("]}}\n{autoscaler}"));
+    let autoscaled = PLAYBOOK.replace("  replicas: 0\n", "").replace("]}\n", &format!("]}}\n{object}"));
     let fixed = PLAYBOOK.replace("replicas: 0", "replicas: 4");
     for (playbook, replicas) in [(&*autoscaled, "3"), (&fixed, "4"), (&autoscaled, "4"), (PLAYBOOK, "0")] {
         stage.workdir.write("playbooks/shop.toml", playbook)?;
