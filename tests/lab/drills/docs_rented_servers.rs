@@ -46,9 +46,7 @@ fn prepare_internet(stage: &mut Stage) -> Result {
     stage
         .lab
         .run(seconds(600), &["packages", "certbot", "python3-certbot-dns-rfc2136", "pebble", "bind9"])?;
-    stage
-        .lab
-        .run(seconds(600), &["packages", "wireguard-tools", "wireguard-go", "iputils-ping", "restic"])?;
+    stage.lab.run(seconds(600), &["packages", "wireguard-tools", "wireguard-go", "iputils-ping"])?;
     scenario::run(stage, "init_production", "separate_subnets", seconds(120))?;
     stage.lab.sh("nas", "ip address add 203.0.113.253/24 dev host0")?;
     private_registry::start(stage)?;

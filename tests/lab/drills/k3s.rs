@@ -96,7 +96,6 @@ fn destroy_and_check(stage: &mut Stage) -> Result {
 
 /// Checks that the snapshots reach the bucket only encrypted, and that `apply` fails if the bucket rejects them.
 fn check_snapshot_upload(stage: &mut Stage) -> Result {
-    stage.lab.run(seconds(300), &["packages", "restic"])?;
     S3Server::create_bucket(stage, "cold")?;
     let table = "[s3]\nenabled  = false\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n\n[k3s]\n";
     stage.workdir.edit("[k3s]\n", table)?;
@@ -127,7 +126,6 @@ fn follow_hint(stage: &mut Stage, output: &str, start: &str) -> Result<String> {
 /// Checks that an empty cluster is refused while the bucket has snapshots, and that the printed commands restore them.
 fn check_all_servers_wiped(stage: &mut Stage) -> Result {
     stage.lab.control(&[&["reset"][..], &NODES].concat())?;
-    stage.lab.run(seconds(300), &["packages", "restic"])?;
     let refused = stage.expect(1, &["apply", "--auto-approve"])?.combined();
     let fetched = follow_hint(stage, &refused, "hacluster data restore")?;
     follow_hint(stage, &fetched, "hacluster k3s-snapshot restore")?;

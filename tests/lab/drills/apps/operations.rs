@@ -14,7 +14,6 @@ pub(super) const DUMPS_KEY: &str = "dumps.key";
 /// Starts the example's bucket, and supplies the packages, keys and secrets of its backups and monitoring.
 pub(super) fn prepare(stage: &mut Stage) -> Result<S3Server> {
     monitoring::add_packages(stage)?;
-    stage.lab.run(seconds(600), &["packages", "restic"])?;
     let key = TimedCommand::new(seconds(10), ["age-keygen"]).run()?.ok()?.stdout;
     stage.workdir.write(DUMPS_KEY, &key)?;
     let recipient = key.split_whitespace().find(|word| word.starts_with("age1")).ok_or("no public key")?;

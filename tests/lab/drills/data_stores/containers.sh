@@ -15,7 +15,6 @@ place() { sed -i "s/^host = .*/host = \"$1\"/; s/^standby = .*/standby = \"$2\"/
 # Installs Docker, and builds the images on the nodes, so that the drill needs no registry.
 prepare_nodes() {
     lab packages docker.io docker-cli docker-compose
-    lab packages restic
     for node; do
         hacluster apply --auto-approve --no-diff --on "$node" --target docker
         lab enter "$node" sh -s <"$HERE/images.sh"

@@ -4,7 +4,6 @@
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 NOTES='/srv/notes[1]'
-wipe() { lab reset "$@" && lab packages restic; }
 write_note() { on "$1" "echo $2 >'$NOTES/note' && chown daemon '$NOTES/note'"; }
 has_note() { [[ $(on "$1" "cd '$NOTES' && cat note && stat -c '%U %a' . && stat -c %U note" | xargs) == "$2 daemon 750 daemon" ]]; }
 redis() { DRILL_CLIENT=1 REDISCLI_AUTH=$(hacluster secrets get redis) timeout 10 redis-cli -h "192.168.15.10${1#node}" "${@:2}"; }
@@ -12,7 +11,6 @@ has_key() { for node in "${@:2}"; do [[ $(redis "$node" get marker) == "$1" ]] |
 set_key() { for node in node1 node2 node3; do [[ $(redis $node set marker "$1" 2>&1) != OK ]] || return 0; done && false; }
 
 install() {
-    lab packages restic
     mkdir -p playbooks && cp "$HERE/notes.toml" playbooks/
     write_inventory 3 <<END
 [notes]
@@ -53,7 +51,7 @@ one_node_down() {
 }
 
 one_node_wiped() {
-    wipe node1
+    lab reset node1
     follow 'data restore notes' apply
     on node1 '! ls -d /srv/*.before-*'
     apply
@@ -66,7 +64,7 @@ one_node_wiped() {
 all_nodes_wiped() {
     eventually set_key second
     hacluster data backup redis
-    wipe node1 node2 node3
+    lab reset node1 node2 node3
     follow 'data restore redis' apply
     # The empty node must not make a backup, which would become the latest.
     prints 1 'node2 has lost that data' hacluster data backup notes --on node2
@@ -142,7 +140,7 @@ changed_passphrase() {
 
 # node2 and node3 are a Redis pair, and node1 has the database and the repository.
 backup_host() {
-    wipe node1 node2 node3
+    lab reset node1 node2 node3
     write_inventory 3 <<END
 [notes]
 hosts = ["node2"]
@@ -165,7 +163,7 @@ END
     write_note node2 third
     eventually set_key fourth
     hacluster data backup
-    wipe node2 node3
+    lab reset node2 node3
     follow 'data restore redis' apply
     follow 'data restore notes' apply
     apply
@@ -198,10 +196,10 @@ offsite_copy() {
     on node1 'cd /srv/backups/postgres/data && cp redis/config notes/'
     prints 0 'from an earlier repository' on node1 'systemctl start pgbackrest-offsite || journalctl -u pgbackrest-offsite'
     on node1 'systemctl reset-failed && systemctl stop hacluster-data-server && rm -r /srv/backups/postgres/data'
-    wipe node2
+    lab reset node2
     follow 'data restore notes' apply
     has_note node2 third
-    wipe node2
+    lab reset node2
     cp data.toml whole.toml
     sed -i '/^host = "node1"/d; s/^offsite = .*/repository = "s3"/' data.toml
     follow 'data restore notes' hacluster apply --auto-approve --on node2 --target notes

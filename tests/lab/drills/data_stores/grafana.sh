@@ -7,7 +7,6 @@ source "$HERE/../telemetry/grafana_package/repository.sh"
 umask 022
 
 add_packages() {
-    lab packages restic
     lab packages gpg prometheus promtool prometheus-alertmanager prometheus-exporter-exporter \
         prometheus-blackbox-exporter whois systemd-journal-remote
 }

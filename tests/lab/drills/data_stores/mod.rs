@@ -54,8 +54,6 @@ fn containers(stage: &mut Stage) -> Result<String> {
 }
 
 fn run_scenario(stage: &mut Stage, name: &str) -> Result<String> {
-    // This fills the cache, which the scenario cannot do from the lab's network.
-    stage.lab.run(seconds(600), &["packages", "restic"])?;
     let _server = S3Server::start(stage)?;
     S3Server::create_bucket(stage, "backups")?;
     let dir = repository_root().join("tests/lab");

@@ -7,7 +7,7 @@ HERE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 INTERNET_HOST=node4 INTERNET=192.168.15.104 DATABASE=192.168.15.200 IMAGE=registry.example.org/app
 # shellcheck source=../kubernetes_platform/internet.sh
 . "$HERE/../kubernetes_platform/internet.sh"
-PACKAGES=(restic docker.io docker-cli docker-compose)
+PACKAGES=(docker.io docker-cli docker-compose)
 # The design's time from the return of power to a working URL.
 URL_SECONDS=135
 trap 'jobs -p | xargs -r kill 2>/dev/null || :' EXIT
