@@ -71,6 +71,7 @@ pub struct ProbeOutput {
 pub struct Prober {
     connection: ProberConnection,
     is_protected: bool,
+    timeout_factor: u32,
 }
 
 #[derive(Debug, Clone)]
@@ -83,12 +84,13 @@ enum ProberConnection {
 impl Prober {
     /// Creates a prober whose probes cannot write, if the host supports that protection.
     pub fn new(connection: Arc<Connection>) -> Self {
-        Self { connection: ProberConnection::Open(connection), is_protected: true }
+        Self { connection: ProberConnection::Open(connection), is_protected: true, timeout_factor: 1 }
     }
 
     /// Creates a write-protected prober that is connected only while a probe runs.
     pub fn on_demand(target: SshTarget, dialer: &Dialer) -> Self {
-        Self { connection: ProberConnection::OnDemand(Arc::new(target), dialer.clone()), is_protected: true }
+        let connection = ProberConnection::OnDemand(Arc::new(target), dialer.clone());
+        Self { connection, is_protected: true, timeout_factor: 1 }
     }
 
     /// Removes and returns the notices from this prober's own logins. See [`Dialer::take_notes`].
@@ -102,19 +104,25 @@ impl Prober {
     /// Creates a prober without the read-only mount namespace, for the many small probes between
     /// the changes of a run. The namespace would account for a quarter of the time of such a probe.
     pub fn unprotected(connection: Arc<Connection>) -> Self {
-        Self { connection: ProberConnection::Open(connection), is_protected: false }
+        Self { is_protected: false, ..Self::new(connection) }
     }
 
-    /// Returns [`SshTarget::probe_timeout`].
+    /// Multiplies the time that each query may take.
+    pub fn extend_timeout(&mut self, factor: u32) {
+        self.timeout_factor = factor;
+    }
+
+    /// Returns the time that each query may take, which is normally [`SshTarget::probe_timeout`].
     pub fn timeout(&self) -> Duration {
-        match &self.connection {
+        let configured = match &self.connection {
             ProberConnection::OnDemand(target, _) => target.probe_timeout,
             ProberConnection::Open(connection) => match &**connection {
                 Connection::Ssh(session) => session.target().probe_timeout,
                 #[cfg(test)]
-                _ => Duration::ZERO,
+                _ => Duration::from_secs(10),
             },
-        }
+        };
+        configured * self.timeout_factor
     }
 
     /// Runs a probe. The probe is killed on the host if this future is dropped, `limit` expires or

@@ -178,9 +178,10 @@ async fn resource_unreadable_after_the_run_is_deferred() {
 }
 
 #[tokio::test]
-async fn query_that_times_out_once_after_the_run_is_repeated() {
-    // After the command, only the second of the checks times out.
-    let guard = "unless = \"test -e ROOT/done || exit 1; echo >>ROOT/checks; test $(wc -l <ROOT/checks) != 2 || exit 124\"";
+async fn query_that_times_out_once_after_the_run_is_repeated_with_more_time() {
+    // After the command, the second check times out, and the third takes longer than the usual 10 s.
+    let guard = "unless = \"test -e ROOT/done || exit 1; echo >>ROOT/checks; \
+                 case $(wc -l <ROOT/checks) in 2) exit 124 ;; 3) sleep 11 ;; esac\"";
     let lab = TestCluster::new(&STEPS.replace("creates = \"ROOT/done\"", guard));
     let summary = lab.run().await.unwrap();
     assert!(summary.deferred.is_empty() && !summary.unreachable, "{summary:?}");

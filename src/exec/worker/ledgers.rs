@@ -24,6 +24,9 @@ use crate::playbook::resource::{Change, Kind, PRELUDE};
 /// The time limit for writing a ledger, which is only a few kilobytes.
 const WRITE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
+/// How many times longer a query may take when it is repeated after the run.
+const REPEATED_PROBE_FACTOR: u32 = 3;
+
 impl Worker<'_> {
     /// Records, before the first change, the resources that the run will create and the generation
     /// of the secrets it uses. Both are then known even if the run is interrupted.
@@ -161,11 +164,16 @@ impl Worker<'_> {
     async fn probe_and_plan(
         &self,
         summary: &mut RunSummary,
+        timeout_factor: u32,
         should_probe: impl Fn(&str) -> bool,
     ) -> Result<Plan, ApplyError> {
         let mut needs = crate::playbook::expand::needs(self.planner.resources);
         needs.retain(|host, _| should_probe(host));
-        let gathered = probe_all(&self.connections.probers(), &needs, &*self.sink).await;
+        let mut probers = self.connections.probers();
+        for prober in probers.values_mut() {
+            prober.extend_timeout(timeout_factor);
+        }
+        let gathered = probe_all(&probers, &needs, &*self.sink).await;
         let mut observed = lock(&self.observed);
         let is_selected = |host: &String| self.selection.affects_host(host, self.planner.resources);
         summary.unreachable |= gathered.failed.keys().any(is_selected);
@@ -174,17 +182,17 @@ impl Worker<'_> {
         Ok(self.planner.plan(&observed)?)
     }
 
-    /// Plans again after the last change. A host with an unreadable resource is probed a second time, because a
-    /// query can time out while the changed services are starting.
+    /// Plans again after the last change. A host with an unreadable resource is probed again with more time,
+    /// because a query can time out while the changed services are starting.
     async fn final_plan(&self, summary: &mut RunSummary) -> Result<Plan, ApplyError> {
-        let plan = self.probe_and_plan(summary, |host| !self.freshness.has_fresh_probe(host)).await?;
+        let plan = self.probe_and_plan(summary, 1, |host| !self.freshness.has_fresh_probe(host)).await?;
         let unreadable =
             plan.changes().filter(|a| matches!(a.change, Change::Unreadable(_)) && !summary.explains(&a.id));
         let hosts: BTreeSet<String> = unreadable.map(|a| a.host.to_string()).collect();
         if hosts.is_empty() || summary.interrupted {
             return Ok(plan);
         }
-        self.probe_and_plan(summary, |host| hosts.contains(host)).await
+        self.probe_and_plan(summary, REPEATED_PROBE_FACTOR, |host| hosts.contains(host)).await
     }
 
     /// Finishes the run. A new plan should now be empty, so any unexplained difference is reported
