@@ -8,10 +8,11 @@ from pathlib import Path
 from unittest import mock
 
 import psutil
+import psycopg2
 from etcd_keys import QUORUM, FakeEtcd, cluster, config_of
 
 from hacluster_node.commit_check import probe as commit_probe
-from hacluster_node.commit_check import replacement, temporary_files, voter_tracker
+from hacluster_node.commit_check import reachability, replacement, temporary_files, voter_tracker
 from hacluster_node.commit_check.probe import Commit
 from hacluster_node.common import Failure
 
@@ -91,6 +92,26 @@ class ReplacementTest(unittest.TestCase):
         self.assertEqual([self.replace({"replaced": "c"}, seconds)[0] for seconds in (59, 60)], [False, True])
 
 
+class ReachabilityTest(unittest.TestCase):
+    def is_cut_off(self, outcomes, state="running"):
+        """An outcome of None means that the standby got no response from the primary."""
+        members = {"members/b": RUNNING, "members/c": {"state": state}}
+        members = {key: fields | {"api_url": f"https://{key[-1]}:8008/patroni"} for key, fields in members.items()}
+        config = config_of("a") | {"postgresql": {"connect_address": "10.0.0.1:5432", "bin_dir": "/bin"}}
+        with mock.patch.multiple(
+            reachability,
+            PatroniKeys=lambda *_: FakeEtcd(cluster(members)),
+            connect_as_superuser=mock.Mock(),
+            run_as_postgres=mock.Mock(side_effect=outcomes),
+        ):
+            return reachability.is_cut_off(config)
+
+    def test_a_primary_is_cut_off_only_if_two_working_standbys_get_no_response(self):
+        self.assertTrue(self.is_cut_off([None, None]))
+        self.assertFalse(self.is_cut_off([None, psycopg2.Error()]))
+        self.assertFalse(self.is_cut_off([None, None], state="stopped"))
+
+
 class VoterTest(unittest.TestCase):
     def setUp(self):
         self.query, self.wake = mock.Mock(), mock.Mock()
@@ -123,6 +144,7 @@ class VoterTest(unittest.TestCase):
             tracker.release_commits({}, Commit(20, names, flushed))
             ended = self.query.call_args and self.query.call_args.kwargs["names"]
             self.assertEqual((ended, self.wake.called), (disconnected, is_woken))
+            self.assertEqual(tracker.is_blocked, flushed == {"b": 5, "c": 5})
 
 
 class TemporaryFilesTest(unittest.TestCase):

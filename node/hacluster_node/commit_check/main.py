@@ -1,8 +1,8 @@
 """Commits on a new connection to the primary every two seconds, and acts on the result.
 
-A primary that hangs is replaced, and one that cannot hold the VIP hands over. A server that is slow, or that returns
-an error, is only reported, because the cause would move to its successor. While commits fail, the file `failure` has
-the reason, for `status` and the alert. `why` reads the log.
+A primary that hangs, or that no standby can connect to, is replaced, and one that cannot hold the VIP hands over. A
+server that is slow, or that returns an error, is only reported, because the cause would move to its successor. While
+commits fail, the file `failure` has the reason, for `status` and the alert. `why` reads the log.
 """
 
 import time
@@ -29,6 +29,7 @@ from hacluster_node.systemd import notify_systemd
 from hacluster_node.vip.router import database_router
 
 from .probe import DISK_FULL, INTERVAL, TICK, CommitProbe, Diagnosis, Durations
+from .reachability import CUT_OFF, is_cut_off
 from .replacement import hand_over, kill_server, replace_hung_primary
 from .temporary_files import guard_disk
 from .voter_tracker import VoterTracker
@@ -90,7 +91,7 @@ class Server:
             raise psutil.NoSuchProcess(pid)
         self.postmaster, self.data = psutil.Process(pid), data
         self.probe, self.voters, self.durations = CommitProbe(self.postmaster, data), VoterTracker(), Durations()
-        self.acted, self.obstacle = 0.0, ""
+        self.acted, self.examined_stall, self.obstacle = 0.0, 0.0, ""
         Thread(target=guard_disk, args=(self.postmaster, data), daemon=True).start()
 
     def act(self, config: Json, dynamic: Json, diagnosis: Diagnosis) -> None:
@@ -112,8 +113,20 @@ class Server:
                 print(f"keeping this primary, because {obstacle}", flush=True)
             self.obstacle = str(obstacle)
 
+    def diagnose_stall(self, config: Json) -> Diagnosis | None:
+        """Examines each stall of replication once. A standby can take over only until Patroni has dropped it."""
+        since = self.voters.stalled_since
+        if not self.voters.is_blocked or since == self.examined_stall or not self.probe.is_fast:
+            return None
+        self.examined_stall = since
+        with suppress(OSError):
+            if is_cut_off(config):
+                return Diagnosis(time.monotonic() - since, HANG_SECONDS, CUT_OFF)
+        return None
+
     def check_primary(self, config: Json, dynamic: Json, report: Report) -> None:
-        commit, diagnosis = self.probe.advance(config), self.probe.diagnose()
+        commit = self.probe.advance(config)
+        diagnosis = self.diagnose_stall(config) or self.probe.diagnose()
         if diagnosis.failed_seconds >= REPORT_SECONDS:
             report.begin(diagnosis)
         elif not diagnosis.failed_seconds:

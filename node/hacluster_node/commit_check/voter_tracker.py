@@ -23,6 +23,8 @@ class VoterTracker:
     def __init__(self) -> None:
         self.previous: Commit | None = None
         self.stalled_since = 0.0
+        # Whether commits wait, and no standby makes progress.
+        self.is_blocked = False
         self.confirmed_names: str | None = None
         self.confirmed_at = 0.0
         # The key /sync, and a WAL position from after its last change.
@@ -33,12 +35,13 @@ class VoterTracker:
 
         The last one gets its `wal_sender_timeout`, which PostgreSQL restarts at every reply, even without progress.
         """
-        previous, self.previous = self.previous, commit
+        previous, self.previous, self.is_blocked = self.previous, commit, False
         if not previous or commit.flushed != previous.flushed:
             self.stalled_since = time.monotonic()
         if not previous or len(current := commit.standbys_at(previous.lsn)) >= commit.required_standbys:
             return
         stalled = sorted(dict(commit.flushed.items() & previous.flushed.items()).keys() - current)
+        self.is_blocked = bool(stalled) and not current and commit.flushed == previous.flushed
         if stalled and (current or 0 < commit.sender_timeout < time.monotonic() - self.stalled_since + TICK):
             print(f"disconnecting the standbys for which commits wait: {', '.join(stalled)}", flush=True)
             with closing(connect_as_superuser(config)) as server:

@@ -53,7 +53,7 @@ const fn generated(name: &'static str, run: fn(&mut Stage) -> Result<String>) ->
 fn run_rounds(stage: &Stage, layout: &str) -> Result<String> {
     let (seed, rounds) = (seed(), unless_soaking(6, 150));
     println!("    drawn with {seed}");
-    let phases = "install protections no_chain known_faults lost_primaries random_faults";
+    let phases = "install protections no_chain known_faults without_strict_mode lost_primaries random_faults";
     let arguments = format!("{layout} {seed} {rounds} {phases}");
     scenario::run(stage, "random_faults", &arguments, seconds(2400 + 120 * rounds))
 }

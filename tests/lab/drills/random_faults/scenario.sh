@@ -78,6 +78,15 @@ no_chain() {
 
 known_faults() { rounds cases "$here/all-layouts.txt" "$here/$LAYOUT.txt"; }
 
+without_strict_mode() {
+    [[ $LAYOUT != nas ]] || return 0
+    sed -i '/^\[postgres\]/a synchronous_mode_strict = false' $HACLUSTER_FILE
+    prints 0 synchronous_mode_strict hacluster apply --auto-approve
+    rounds cases "$here/not-strict.txt"
+    sed -i /^synchronous_mode_strict/d $HACLUSTER_FILE
+    apply
+}
+
 lost_primaries() {
     local steps=()
     for _ in $(seq $((ROUNDS / 25 + 1))); do steps+=('power P; limit 10' 'partition P; limit 10'); done
