@@ -115,6 +115,11 @@ pub async fn probe_all(
     gathered
 }
 
+/// Returns the probers for a repeated probe.
+pub fn with_more_time(probers: &BTreeMap<String, Prober>) -> BTreeMap<String, Prober> {
+    probers.iter().map(|(host, prober)| (host.clone(), prober.with_more_time())).collect()
+}
+
 /// Classifies a transport error by the reason why the host is unreachable.
 pub fn classify_unreachable(error: &TransportError) -> Unreachable {
     let kind = match error {

@@ -59,7 +59,7 @@ pub(crate) use deadline::Deadline;
 pub use delivery::Delivery;
 pub use error::{ApplyError, HostError, LockConflict};
 pub use event::{Event, EventSink, Outcome};
-pub use gather::{HostResults, classify_unreachable, connect, probe_all};
+pub use gather::{HostResults, classify_unreachable, connect, probe_all, with_more_time};
 pub use history::{PastRun, check_journal_formats, history, last_applied_inventory};
 pub use journal::{InterruptedRun, replay};
 pub use listen::{Listener, ReceivedLine};

@@ -108,6 +108,11 @@ impl Facts {
         }
     }
 
+    /// Returns whether even systemd was too slow for the probe, which a hung service does not explain.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        self.has_timed_out && self.units.values().any(|unit| matches!(unit, Fact::Unreadable(_)))
+    }
+
     pub(crate) fn has_query_timed_out(&self, query: &str) -> bool {
         self.query_statuses.get(query).is_some_and(|status| reading::TIMED_OUT.contains(status))
     }
@@ -160,5 +165,16 @@ mod tests {
         own.share(others.iter());
         assert_eq!(own, host("/b", "3"));
         assert!(own.hashes.keys().zip(others[1].hashes.keys()).all(|(a, b)| ArcStr::ptr_eq(a, b)));
+    }
+
+    #[test]
+    fn only_a_timeout_of_systemd_counts_as_overload() {
+        let is_overloaded = |has_timed_out, unit| {
+            Facts { has_timed_out, units: [("a.service".to_owned(), unit)].into(), ..Facts::default() }
+                .is_overloaded()
+        };
+        assert!(is_overloaded(true, reading::unanswered_fact()));
+        assert!(!is_overloaded(true, Fact::Absent));
+        assert!(!is_overloaded(false, reading::unanswered_fact()));
     }
 }

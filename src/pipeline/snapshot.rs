@@ -13,8 +13,8 @@ use crate::base::problem::Problems;
 use crate::component::plan_checks::{Findings, ProposedChanges};
 use crate::component::registry::plan_checks::PLAN_CHECKS;
 use crate::connection::{connect, ssh_host};
-use crate::exec::{EventSink, HostResults, now, probe_all};
-use crate::facts::{Fact, Needs};
+use crate::exec::{EventSink, HostResults, now, probe_all, with_more_time};
+use crate::facts::{Fact, Facts, Needs};
 use crate::pipeline::preflight::{address_conflicts, checks, interfaces, probe, public_addresses};
 use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, PlanPermissions, Selection, disruption};
 use crate::playbook::expand::Resource;
@@ -101,7 +101,7 @@ pub(crate) async fn take_snapshot(
     sink: &dyn EventSink,
 ) -> Result<PlanSnapshot, Failure> {
     let started_at = Instant::now();
-    let mut observed = connect::observe(workspace, reached, &plan_needs(workspace), sink).await?;
+    let mut observed = observe_for_plan(workspace, reached, sink).await?;
     check_nodes(workspace, &observed).await?;
     add_and_probe_orphans(workspace, &mut observed, reached, options.allowed.destroy, sink).await?;
     workspace.check_selection(&options.selection, observed.unreachable.keys())?;
@@ -118,6 +118,21 @@ pub(crate) async fn take_snapshot(
     snapshot.effects.extend(warnings);
     snapshot.refusals = refusals;
     Ok(snapshot)
+}
+
+/// Probes all hosts, and the overloaded ones again with more time.
+async fn observe_for_plan(
+    workspace: &Workspace,
+    reached: &HostResults<Prober>,
+    sink: &dyn EventSink,
+) -> Result<ObservedState, Failure> {
+    let mut needs = plan_needs(workspace);
+    let mut observed = connect::observe(workspace, reached, &needs, sink).await?;
+    needs.retain(|host, _| observed.facts.get(host).is_some_and(Facts::is_overloaded));
+    if !needs.is_empty() {
+        observed.update(probe_all(&with_more_time(&reached.ok), &needs, sink).await.ok, now());
+    }
+    Ok(observed)
 }
 
 /// Returns the facts that a plan collects, by host.

@@ -107,9 +107,10 @@ impl Prober {
         Self { is_protected: false, ..Self::new(connection) }
     }
 
-    /// Multiplies the time that each query may take.
-    pub fn extend_timeout(&mut self, factor: u32) {
-        self.timeout_factor = factor;
+    /// Returns a prober for a repeated probe, whose queries may take three times as long.
+    #[must_use]
+    pub fn with_more_time(&self) -> Self {
+        Self { timeout_factor: 3, ..self.clone() }
     }
 
     /// Returns the time that each query may take, which is normally [`SshTarget::probe_timeout`].

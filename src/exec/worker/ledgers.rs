@@ -12,7 +12,7 @@ use super::{Worker, describe_difference};
 use crate::base::shell::quote;
 use crate::exec::error::ApplyError;
 use crate::exec::event::Event;
-use crate::exec::gather::probe_all;
+use crate::exec::gather::{probe_all, with_more_time};
 use crate::exec::journal::JournalRecord;
 use crate::exec::mutex::lock;
 use crate::exec::summary::{RunSummary, now};
@@ -20,12 +20,10 @@ use crate::facts::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE};
 use crate::plan::ledger::{Ledger, LedgerHeader, OwnedResource, VERSION};
 use crate::plan::{Assessment, Plan};
 use crate::playbook::resource::{Change, Kind, PRELUDE};
+use crate::transport::Prober;
 
 /// The time limit for writing a ledger, which is only a few kilobytes.
 const WRITE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
-
-/// How many times longer a query may take when it is repeated after the run.
-const REPEATED_PROBE_FACTOR: u32 = 3;
 
 impl Worker<'_> {
     /// Records, before the first change, the resources that the run will create and the generation
@@ -164,16 +162,12 @@ impl Worker<'_> {
     async fn probe_and_plan(
         &self,
         summary: &mut RunSummary,
-        timeout_factor: u32,
+        probers: &BTreeMap<String, Prober>,
         should_probe: impl Fn(&str) -> bool,
     ) -> Result<Plan, ApplyError> {
         let mut needs = crate::playbook::expand::needs(self.planner.resources);
         needs.retain(|host, _| should_probe(host));
-        let mut probers = self.connections.probers();
-        for prober in probers.values_mut() {
-            prober.extend_timeout(timeout_factor);
-        }
-        let gathered = probe_all(&probers, &needs, &*self.sink).await;
+        let gathered = probe_all(probers, &needs, &*self.sink).await;
         let mut observed = lock(&self.observed);
         let is_selected = |host: &String| self.selection.affects_host(host, self.planner.resources);
         summary.unreachable |= gathered.failed.keys().any(is_selected);
@@ -185,14 +179,16 @@ impl Worker<'_> {
     /// Plans again after the last change. A host with an unreadable resource is probed again with more time,
     /// because a query can time out while the changed services are starting.
     async fn final_plan(&self, summary: &mut RunSummary) -> Result<Plan, ApplyError> {
-        let plan = self.probe_and_plan(summary, 1, |host| !self.freshness.has_fresh_probe(host)).await?;
+        let probers = self.connections.probers();
+        let plan =
+            self.probe_and_plan(summary, &probers, |host| !self.freshness.has_fresh_probe(host)).await?;
         let unreadable =
             plan.changes().filter(|a| matches!(a.change, Change::Unreadable(_)) && !summary.explains(&a.id));
         let hosts: BTreeSet<String> = unreadable.map(|a| a.host.to_string()).collect();
         if hosts.is_empty() || summary.interrupted {
             return Ok(plan);
         }
-        self.probe_and_plan(summary, REPEATED_PROBE_FACTOR, |host| hosts.contains(host)).await
+        self.probe_and_plan(summary, &with_more_time(&probers), |host| hosts.contains(host)).await
     }
 
     /// Finishes the run. A new plan should now be empty, so any unexplained difference is reported
