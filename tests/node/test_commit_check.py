@@ -11,6 +11,7 @@ import psutil
 import psycopg2
 from etcd_keys import QUORUM, FakeEtcd, cluster, config_of
 
+from hacluster_node.commit_check import main as commit_check
 from hacluster_node.commit_check import probe as commit_probe
 from hacluster_node.commit_check import reachability, replacement, temporary_files, voter_tracker
 from hacluster_node.commit_check.probe import Commit
@@ -110,6 +111,12 @@ class ReachabilityTest(unittest.TestCase):
         self.assertTrue(self.is_cut_off([None, None]))
         self.assertFalse(self.is_cut_off([None, psycopg2.Error()]))
         self.assertFalse(self.is_cut_off([None, None], state="stopped"))
+
+    def test_a_stall_is_examined_again_only_after_an_etcd_error(self):
+        server = mock.Mock(examined_stall=0.0, voters=mock.Mock(stalled_since=1.0))
+        with mock.patch.object(commit_check, "is_cut_off", side_effect=[OSError(), True]):
+            diagnoses = [commit_check.Server.diagnose_stall(server, {}) for _ in range(3)]
+        self.assertEqual([one and one.reason for one in diagnoses], [None, reachability.CUT_OFF, None])
 
 
 class VoterTest(unittest.TestCase):

@@ -118,9 +118,9 @@ class Server:
         since = self.voters.stalled_since
         if not self.voters.is_blocked or since == self.examined_stall or not self.probe.is_fast:
             return None
-        self.examined_stall = since
         with suppress(OSError):
-            if is_cut_off(config):
+            is_at_fault, self.examined_stall = is_cut_off(config), since
+            if is_at_fault:
                 return Diagnosis(time.monotonic() - since, HANG_SECONDS, CUT_OFF)
         return None
 
