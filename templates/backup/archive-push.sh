@@ -58,6 +58,19 @@ is_superseded() {
         [ $(((0x${number%????????} << 32) + (0x${number#????????} + 1) * $(stat -c %s "$file"))) -gt $(((0x${end%/*} << 32) + 0x${end#*/})) ]
 }
 
+records() { "/usr/lib/postgresql/$(cat PG_VERSION)/bin/pg_waldump" "$1" 2>/dev/null; }
+
+# Copies of a segment can differ in bytes that are no records. A standby that loses its primary after a switch of
+# segments has not received all the padding, and keeps the old content of a recycled file in its place.
+has_only_archived_records() (
+    directory=$(mktemp -d) || exit
+    trap 'rm -r "$directory"' EXIT
+    copy=$directory/${file##*/}
+    timeout 60 pgbackrest --stanza="$stanza" --no-archive-async archive-get "${file##*/}" "$copy" &&
+        [ -n "$(records "$copy" | head -n 1)" ] &&
+        [ "$(records "$copy" | head -n "$(records "$file" | wc -l)" | sha256sum)" = "$(records "$file" | sha256sum)" ]
+)
+
 # Before Patroni recovers or rewinds a former primary, it runs this command for every waiting segment, with an absolute
 # path, and continues after a failure. An unreachable repository must not delay each of them.
 push_for_patroni() {
@@ -87,7 +100,10 @@ result=$?
 kill $watcher 2>/dev/null
 # Two promotions can end a timeline in the same segment. Recovery reads neither copy of the incomplete file.
 # A former standby also has that file under its plain name, which the former primary may have filled and archived.
-case $result:$file in 45:*.partial) exit 0 ;; 45:*) ! is_superseded || exit 0 ;; esac
+case $result:$file in
+45:*.partial) exit 0 ;;
+45:*) if is_superseded || has_only_archived_records; then exit 0; fi ;;
+esac
 # PostgreSQL takes a status above 125 for a crash of the command.
 [ $result -eq 0 ] || exit $((result > 125 ? 1 : result))
 # The repository can restart just now, as during an apply. A listing that keeps failing must not stop archiving.

@@ -255,6 +255,18 @@ def test_a_hanging_repository_does_not_hide_earlier_problems(run, monkeypatch, c
     assert capsys.readouterr().out == "wrong archiving\nincomplete\n"
 
 
+@pytest.mark.parametrize(
+    ("errors", "cause"),
+    [
+        ("", "the repository is unreachable"),
+        ("103\nunable to find a valid repository:\nrepo1: [HostConnectError] refused", "[HostConnectError] refused"),
+        ("45\nraised from local-1 protocol: WAL file 'A' already exists\n    [Retry]", "WAL file 'A' already exists"),
+    ],
+)
+def test_failed_archiving_is_reported_with_its_cause(errors, cause):
+    assert status.push_failure(errors) == cause
+
+
 @pytest.mark.parametrize("verify", [VALID, "No usable backup.info file"])
 def test_an_unreadable_repository_expires_nothing_and_says_so(run, verify):
     info = json.dumps([{"backup": [], "db": [], "status": {"code": 99, "message": "unable to load info file"}}])

@@ -205,6 +205,7 @@ fn run_archive_command(data: &std::path::Path, pgbackrest: &str, file: &str) -> 
     fs::set_permissions(data.join("pgbackrest"), fs::Permissions::from_mode(0o755)).unwrap();
     let path = format!("{}:{}", data.display(), std::env::var("PATH").unwrap());
     let script = include_str!("../../templates/backup/archive-push.sh").replace("/run/postgresql/", "./");
+    let script = script.replace("/usr/lib/postgresql/", "./");
     let mut command = Command::new("timeout");
     command
         .args(["60", "sh", "-c", &script, "archive-push", "cold", file])
@@ -263,6 +264,31 @@ fn another_copy_of_a_superseded_segment_does_not_block_archiving() {
         let file = format!("pg_wal/{timeline:08X}{number:016X}");
         fs::File::create(data.path().join(&file)).unwrap().set_len(16 << 20).unwrap();
         assert_eq!(run_archive_command(data.path(), "exit 45", &file), Some(status), "{file}");
+    }
+}
+
+/// The stub for `pg_waldump` prints the lines that start with `record`.
+#[test]
+fn another_copy_of_a_segment_blocks_archiving_only_if_the_archive_lacks_a_record() {
+    let data = tempfile::tempdir().unwrap();
+    let (waldump, file) = (data.path().join("17/bin/pg_waldump"), "pg_wal/000000010000000000000002");
+    for directory in ["pg_wal", "17/bin"] {
+        fs::create_dir_all(data.path().join(directory)).unwrap();
+    }
+    fs::write(data.path().join("PG_VERSION"), "17\n").unwrap();
+    fs::write(data.path().join("pg_wal/00000002.history"), "1\t0/3000000\tx\n").unwrap();
+    fs::write(&waldump, "#!/bin/sh\ngrep ^record \"$1\"").unwrap();
+    fs::set_permissions(waldump, fs::Permissions::from_mode(0o755)).unwrap();
+    for (local, archived, status) in [
+        ("record 1\nrecord 2\nold content", "record 1\nrecord 2\nzeros", 0),
+        ("record 1\nold content", "record 1\nrecord 2", 0),
+        ("record 1\nrecord 2", "record 1\nold content", 45),
+        ("record 1\nrecord 2", "record 1\nrecord 3", 45),
+        ("part of a long record", "part of another one", 45),
+    ] {
+        fs::write(data.path().join(file), local).unwrap();
+        let pgbackrest = format!("[ \"$3\" = archive-get ] || exit 45; echo '{archived}' >\"$5\"");
+        assert_eq!(run_archive_command(data.path(), &pgbackrest, file), Some(status), "{local} / {archived}");
     }
 }
 

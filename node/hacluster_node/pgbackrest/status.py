@@ -34,6 +34,12 @@ def overdue_days(last: float | None, timer: str, schedule: str) -> int:
     return int(time.time() - last) // DAY if is_overdue(last, schedule) else 0
 
 
+def push_failure(errors: str) -> str:
+    """Returns the cause from pgBackRest's error files. A push that hangs leaves no such file."""
+    cause = re.search(r"(?m)^repo1: .*(\[.*)", errors) or re.search(r"(?m)^(?:raised from .*?: )+(.+)", errors)
+    return cause[1] if cause else "the repository is unreachable"
+
+
 def report_member(node: str, data: str) -> None:
     def find(suffix: str) -> list[str]:
         return sorted(glob.glob(glob.escape(data) + suffix) + glob.glob(TIMESCALEDB + suffix))
@@ -42,8 +48,7 @@ def report_member(node: str, data: str) -> None:
         errors = "".join(
             file.read_text(errors="replace") for file in Path("/var/spool/pgbackrest/archive").glob("*/out/*.error")
         )
-        causes = [*re.findall(r"(?m)^repo1: .*(\[.*)", errors), "the repository is unreachable"]
-        print(f"wrong WAL archiving is failing on {node} ({len(waiting)} files are waiting): {causes[0]}")
+        print(f"wrong WAL archiving is failing on {node} ({len(waiting)} files are waiting): {push_failure(errors)}")
     for kept in filter(os.path.isdir, find(".before-*")):
         print("kept", int(os.stat(kept).st_ctime), node, kept)
 

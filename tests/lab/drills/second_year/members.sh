@@ -150,6 +150,22 @@ duplicate_partial_file() {
         done; rm $segment.partial'
 }
 
+# Queues an archived segment again, with the padding that a standby has after an interrupted transfer.
+other_padding() {
+    local node segment wal=/var/lib/postgresql/17/cold/pg_wal
+    node=$(primary)
+    sql 'insert into rows default values'
+    segment=$(sql_on "$node" 'select pg_walfile_name(pg_switch_wal())')
+    eventually on "$node" "test -e $wal/archive_status/$segment.done"
+    on "$node" "cd $wal; printf old | dd of=$segment bs=1 seek=16777000 conv=notrunc status=none
+        rm -f /var/spool/pgbackrest/archive/cold/out/$segment.ok
+        mv archive_status/$segment.done archive_status/$segment.ready"
+    hacluster backup now
+    eventually on "$node" "test ! -e $wal/archive_status/$segment.ready"
+    on "$node" "grep '$segment.*different checksum' /var/log/pgbackrest/cold-archive-push-async.log"
+    is_healthy
+}
+
 start_writers() {
     rm -f stop
     /usr/bin/python3 "$here/writers.py" "$@" >writers.json &

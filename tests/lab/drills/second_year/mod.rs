@@ -34,7 +34,7 @@ pub const DRILLS: &[Drill] = &[
     drill(
         "short-lived-primaries",
         "distinct timelines, every member rejoins, and a restore works",
-        |stage| run(stage, "short_lived_primaries duplicate_partial_file"),
+        |stage| run(stage, "short_lived_primaries duplicate_partial_file other_padding"),
     ),
     drill("asynchronous-split-brain", "a former primary acknowledges no commit through the VIP", |stage| {
         run(stage, "become_asynchronous frozen_primaries isolated_primary stalled_patroni")
