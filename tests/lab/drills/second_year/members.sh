@@ -116,10 +116,12 @@ short_lived_primaries() {
     for ((round = 0; round < rounds; round++)); do
         node=$(replica)
         sql 'insert into rows default values'
+        # Patroni switches only to a voter.
+        eventually prints 0 quorum sql_on "$(primary)" "select sync_state from pg_stat_replication where application_name = '$node'"
         lab enter "$node" python3 - "$((round % 2))" <"$here/await_promotion.py" >promoted &
         watcher=$!
         sleep 1
-        on nas "timeout 20 patronictl switchover --force --candidate $node" >/dev/null 2>&1 &
+        on nas "timeout 20 patronictl switchover --force --candidate $node" >&2 &
         wait "$watcher"
         lab kill "$node"
         eventually sql 'insert into rows default values'
