@@ -9,9 +9,12 @@ use crate::stage::Stage;
 const HOST: &str = "node3";
 const RUN_RESTORE_TEST: &str =
     "systemctl start pgbackrest-test || journalctl -q -o cat -n 40 -u pgbackrest-test -u postgres-beside";
-/// A script that installs a fake `df`, which reports a nearly full disk.
-const FAKE_FULL_DISK: &str =
-    "printf '#!/bin/sh\\necho Avail\\necho 2048\\n' >/usr/local/bin/df; chmod 755 /usr/local/bin/df";
+/// Gives the restore test a file system of 2 MB around the live data directory.
+const SHRINK_DISK: &str = "mkdir /run/systemd/system/pgbackrest-test.service.d
+    printf '%s\\n' '[Service]' TemporaryFileSystem=/var/lib/postgresql/17:size=2M \
+        BindPaths=/var/lib/postgresql/17/cold >/run/systemd/system/pgbackrest-test.service.d/small.conf
+    systemctl daemon-reload";
+const RESTORE_DISK: &str = "rm -r /run/systemd/system/pgbackrest-test.service.d; systemctl daemon-reload";
 
 /// Runs the checks and returns the restore test's line from `status`. Backups and scheduled restore
 /// tests must already be enabled.
@@ -31,9 +34,8 @@ pub fn check_restore_tests(stage: &mut Stage) -> Result<String> {
     ensure!(rows >= 5000, "{rows} rows came back: {status}");
     ensure!(status_line(" cold-timescaledb ").is_some(), "TimescaleDB was not tried: {status}");
 
-    let output =
-        stage.lab.sh(HOST, &format!("{FAKE_FULL_DISK}\n{RUN_RESTORE_TEST}\nrm /usr/local/bin/df"))?;
-    ensure!(output.contains("nothing was restored: 2 MB are free"), "{output}");
+    let output = stage.lab.sh(HOST, &format!("{SHRINK_DISK}\n{RUN_RESTORE_TEST}\n{RESTORE_DISK}"))?;
+    ensure!(output.contains("nothing was restored: 2 MB are free"), "no refusal for lack of space: {output}");
     ensure_reported(stage, "pgbackrest-test.timer on node3 is running but fails its health check")?;
     stage.lab.sh(HOST, RUN_RESTORE_TEST)?;
     stage.expect(0, &["status"])?;
