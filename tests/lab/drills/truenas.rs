@@ -48,7 +48,11 @@ fn check_truenas_member(stage: &mut Stage) -> Result<String> {
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     let primary_cut = cut_power(stage, &[&leader])?;
     // When two nodes are down, the etcd quorum depends on the NAS's two etcd members.
-    let two_node_cut = cut_power(stage, &["node1", "node2"])?;
+    let victims = ["node1", "node2"];
+    if !victims.contains(&stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?.as_str()) {
+        stage.expect(0, &["switchover", "node1", "--auto-approve"])?;
+    }
+    let two_node_cut = cut_power(stage, &victims)?;
     ensure!(
         primary_cut.gap <= 30.0 && two_node_cut.gap <= 45.0,
         "writes stopped for {:.1} and {:.1} s",
